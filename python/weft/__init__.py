@@ -3,7 +3,7 @@
 from .client import Client
 from .control import Matching, Target
 from .emit_fields import Will
-from .errors import Closed, Error, Reject
+from .errors import Closed, Error, Fail, Overloaded, Reject
 from .events import MemberHappened, SessionHappened
 from .grants import GrantRecord, GrantsPage, GrantsResult, StaleGrant
 from .hooks import Call, Next
@@ -25,12 +25,12 @@ from .wire import SessionId
 
 __version__ = VERSION
 __all__ = [
-    "Call", "Client", "Closed", "Code", "CounterRow", "Decision", "Ended", "Error", "GrantRecord",
-    "GrantsPage", "GrantsResult", "HandlerRow", "Json", "LogRow", "Login", "Matching",
-    "MemberEvent", "MemberHappened", "MemberRow", "MemberState", "Missing", "Next", "NodeAnswer",
-    "Opened", "Options", "Part", "Parts", "Policy", "Previous", "Reason", "Reject", "Request",
-    "Response", "Result", "Room", "RoomEvent", "RoomRow", "Rule", "SessionEvent", "SessionHappened",
-    "SessionId", "SessionRow", "SessionState", "StaleGrant", "StatusRow", "Stream", "Subscription",
-    "Target", "TopicRow", "Type", "Update", "User", "Value", "VerdictRow", "Version", "Will",
-    "Withdrawn",
+    "Call", "Client", "Closed", "Code", "CounterRow", "Decision", "Ended", "Error", "Fail",
+    "GrantRecord", "GrantsPage", "GrantsResult", "HandlerRow", "Json", "LogRow", "Login",
+    "Matching", "MemberEvent", "MemberHappened", "MemberRow", "MemberState", "Missing", "Next",
+    "NodeAnswer", "Opened", "Options", "Overloaded", "Part", "Parts", "Policy", "Previous",
+    "Reason", "Reject", "Request", "Response", "Result", "Room", "RoomEvent", "RoomRow", "Rule",
+    "SessionEvent", "SessionHappened", "SessionId", "SessionRow", "SessionState", "StaleGrant",
+    "StatusRow", "Stream", "Subscription", "Target", "TopicRow", "Type", "Update", "User", "Value",
+    "VerdictRow", "Version", "Will", "Withdrawn",
 ]

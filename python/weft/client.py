@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
+from functools import partial
 from types import TracebackType
 from typing import Any
 
+from .callbacks import LOG
 from .durations import Duration, seconds
 from .emitter import Emitter
 from .errors import Closed, Error
@@ -18,6 +20,7 @@ from .options import Options, Secret
 from .rooms import Rooms
 from .session import Session
 from .shutdown import Shutdown
+from .signals import on_stop_signal
 from .wire import SessionId
 
 # Words of other libraries.
@@ -52,6 +55,14 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         self._shutdown = Shutdown(self._session, [self._at_work, self._deciding], self._stopping,
                                   self._inbox)
         self._closer: asyncio.Task[None] | None = None  # of shutdown(), which may be cancelled
+        self._session.closed.add_done_callback(self._log_end)
+
+    def _log_end(self, closed: asyncio.Future[Closed]) -> None:
+        """Logs an end that the program has not asked for, and might otherwise never notice."""
+        session, why = self._session, closed.result()
+        if (why.reason != Reason.CLOSED_BY_CLIENT and session.opened.done() and
+                not session.is_abandoned):
+            LOG.warning("the session is closed permanently (%s): %s", why.reason, why.text)
 
     async def open(self) -> None:
         """Opens the session. Raises Closed if a node refuses it permanently, and Error TIMEOUT if
@@ -124,6 +135,27 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         await asyncio.shield(self._closer)
         return shutdown.is_complete
 
+    async def serve_forever(self, shutdown_timeout: Duration = 10.0) -> bool:
+        """Lets the handlers and subscriptions work until SIGTERM or SIGINT, then calls shutdown()
+        and returns its result. It also returns once the program has closed the client. Raises
+        Closed if the session ends for another reason, so that a worker exits with an error and its
+        supervisor restarts it. Only the main thread receives signals."""
+        session, limit = self._session, seconds(shutdown_timeout)
+        session.check_loop()
+        if self._task is None:
+            session.check()
+        stopping = asyncio.Event()
+        stopped = session.loop.create_task(stopping.wait())
+        waiting: list[asyncio.Future[Any]] = [stopped, session.closed]
+        try:
+            with on_stop_signal(partial(session.loop.call_soon_threadsafe, stopping.set)):
+                await asyncio.wait(waiting, return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            stopped.cancel()
+        if session.closed.done() and session.closed.result().reason != Reason.CLOSED_BY_CLIENT:
+            session.check()  # raises Closed
+        return await self.shutdown(limit)
+
     async def _close_when_idle(self) -> None:
         session = self._session
         await self._shutdown.wait()
@@ -153,7 +185,8 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         return self._session.is_delivered or self._session.id is None
 
     async def wait_closed(self) -> Closed:
-        """Waits until the session is closed permanently, and returns the reason."""
+        """Waits until the session is closed permanently, and returns the reason. A worker uses
+        serve_forever() instead, which raises it."""
         self._session.check_loop()
         return await asyncio.shield(self._session.closed)
 

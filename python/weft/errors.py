@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 from . import wire
@@ -29,6 +30,7 @@ class Error(Exception):
     """A failed call. With the code TIMEOUT, it is also a TimeoutError.
 
     code, text: the error code, and a readable explanation
+    app_code: the application's own code, if a handler has given one to Reject or Fail; else None
     may_have_run: the call may have been executed, so a retry could execute it twice
     incomplete: a stream has failed after some of its pieces
     retry_after: seconds until a retry may succeed, if the session exceeded its rate limit or no
@@ -36,6 +38,7 @@ class Error(Exception):
     headers: the (name, value) pairs that the handler set before it rejected a request or failed"""
 
     headers: tuple[tuple[str, Any], ...] = ()
+    app_code: str | None = None
     incomplete = False
     _is_gone = False  # the command was for a session that listeners regard as gone
 
@@ -53,6 +56,9 @@ class Error(Exception):
         self.retry_after: float | None = None
         place = f" (line {line}, column {column})" if line else ""
         self.args = (f"{self.code.name}: {self.text}{place}",)
+
+    def __str__(self) -> str:
+        return super().__str__() + (f" [{self.app_code}]" if self.app_code else "")
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Keeps the error whole when a worker process pickles it. `args` is only its message."""
@@ -75,8 +81,42 @@ class Closed(Error):
         return Code.CANCELLED if self.reason == Reason.CLOSED_BY_CLIENT else Code.SESSION_CLOSED
 
 
-class Reject(Exception):
-    """Raise it in a handler to refuse a request: its caller gets REJECTED with the text."""
+def is_app_code(code: object) -> bool:
+    """Returns whether a node accepts it as an application's error code."""
+    return isinstance(code, str) and re.fullmatch(r"[A-Za-z0-9_.-]{1,64}", code) is not None
+
+
+class Deliberate(Exception):
+    """An exception whose text is meant for the caller."""
+
+    app_code: str | None = None  # a subclass may set it
+    _is_passed_on = False  # `around_request` has raised it, so it has come out of a call
+
+    def __init__(self, *text: object, app_code: str | None = None) -> None:
+        super().__init__(*text)
+        if app_code is not None:
+            if not is_app_code(app_code):
+                raise Error(Code.INVALID_ARGUMENT, f"app_code is {app_code!r:.80}, but must be 1 "
+                            "to 64 ASCII letters, digits, `_`, `.` or `-`")
+            self.app_code = app_code
+
+
+class Reject(Deliberate):
+    """Raise it in a handler to refuse a request that has had no effect. The caller gets REJECTED
+    with the text and the optional `app_code`, such as "OUT_OF_STOCK"."""
+
+
+class Fail(Deliberate):
+    """Raise it in a handler whose request may have had an effect. The caller gets HANDLER_ERROR
+    with the text and the optional `app_code`. Unlike other exceptions, it is not logged."""
+
+
+class Overloaded(Deliberate):
+    """Raise it in a handler that is too busy, before the request has had an effect. The caller gets
+    OVERLOADED with the text."""
+
+    def __init__(self, *text: object) -> None:
+        super().__init__(*text)
 
 
 def error_of(message: Message) -> Error:

@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 
 from .callbacks import InContext, is_own_cancellation
 from .emit_fields import Headers, headers_decode, request_headers_encode
-from .errors import Error
+from .errors import Deliberate, Error
 from .numbers import Code
 from .wire import SessionId
 
@@ -94,5 +94,9 @@ async def send_around(hook: Hook[Call], call: Call, headers: Headers,
     async def run() -> None:
         results.append(await run_around("around_request", hook, call, proceed))
 
-    await InContext(copy_context(), run())
+    try:
+        await InContext(copy_context(), run())
+    except Deliberate as why:
+        why._is_passed_on = True
+        raise
     return results[0]

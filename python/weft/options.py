@@ -105,6 +105,9 @@ class Options:
     # `async def hook(request, next)` surrounds each call of a request handler, until the end of its
     # stream. The handler sees the context variables that the hook sets.
     around_handler: Hook[Request] | None = None
+    # For development: callers receive the text of a handler's unexpected exception, which may
+    # contain secrets. By default it is only logged.
+    expose_errors: bool = False
 
     def __post_init__(self) -> None:
         """Takes a timedelta for a time, and None for a default. Raises ValueError, which names the

@@ -15,19 +15,20 @@ from typing import Any
 from weakref import WeakValueDictionary
 
 from . import wire
-from .callbacks import FAILURES, LOG, Stop, is_own_cancellation, must_be_callable
+from .callbacks import FAILURES, Stop, is_own_cancellation, must_be_callable
 from .channel import Channel
 from .durations import Duration, seconds
 from .emit_fields import Header, Headers, headers_decode, request_headers_encode
-from .errors import Error, Reject, code_of, error_of
+from .errors import Error, code_of, error_of
 from .feed import Feed
 from .hooks import Call, Hook, run_around, send_around
 from .jobs import Job, Jobs, Work
 from .nested import PARENT, Parent, abandon
 from .numbers import Code, Kind, Type
 from .occupancy import Occupancy
+from .outcomes import failure_encode, fit_text, is_deliberate
 from .paths import normal_path
-from .producers import Producers, StreamFailure, is_stream
+from .producers import Producers, is_stream
 from .records import NOBODY, NodeAnswer, Previous, answers_of, nodes_of
 from .responses import TEXT_BYTES, headers_of, success_of
 from .session import Session, check_target, fields_of
@@ -100,6 +101,7 @@ class Part:
     name: str = field(default="", compare=False)  # of a named session; needs view_session
     headers: tuple[Header, ...] = field(default=(), compare=False)
     principal: str = field(default="", compare=False)  # empty if anonymous; needs view_session
+    app_code: str | None = None  # that the handler has given to Reject or Fail
 
 
 @dataclass(frozen=True)
@@ -203,14 +205,14 @@ class Requests:
     # ---- asking ----
 
     async def request(self, path: str, value: Value = b"", *, to: SessionId | None = None,
-                      timeout: Duration = 0, is_idempotent: bool = False, wait: Duration = 0,
+                      timeout: Duration = 0, idempotent: bool = False, wait: Duration = 0,
                       affinity: str | None = None, headers: Headers = (),
-                      parent: ParentOption = ...) -> Any:
+                      parent: ParentOption = ..., is_idempotent: bool = False) -> Any:
         """Sends a request and returns the response's value. Raises Error, whose may_have_run shows
         whether the request may have been executed. Cancelling the call cancels the request.
         to: send it to this session instead of the path's handlers
         timeout: in seconds, at most 300; 0 means the client's timeout
-        is_idempotent: it is safe to execute twice, so it is retried if a node is lost
+        idempotent, or is_idempotent: it may be executed twice, so it is retried if a node is lost
         wait: seconds to wait for a handler to register or reconnect, before `timeout` starts
         affinity: a key of at most 256 bytes. Requests with the same key and path reach the same
             handler while the path's handlers stay the same. Not with `to`
@@ -219,25 +221,26 @@ class Requests:
         parent: the unanswered request whose deadline and cancellation apply to this one too. By
             default it is the one that the calling handler serves. Pass None for background work"""
         send = self._send if self._around_request is None else self._send_around
-        answer = await send(path, value, to, timeout, is_idempotent, wait, affinity, headers,
-                            parent)
+        answer = await send(path, value, to, timeout, idempotent or is_idempotent, wait, affinity,
+                            headers, parent)
         return value_decode(success_of(answer).get("type", 0), answer.body)
 
     async def call(self, path: str, value: Value = b"", *, to: SessionId | None = None,
-                   timeout: Duration = 0, is_idempotent: bool = False, wait: Duration = 0,
+                   timeout: Duration = 0, idempotent: bool = False, wait: Duration = 0,
                    affinity: str | None = None, headers: Headers = (),
-                   parent: ParentOption = ...) -> Response:
+                   parent: ParentOption = ..., is_idempotent: bool = False) -> Response:
         """Like request(), but returns the response's value together with its headers."""
         send = self._send if self._around_request is None else self._send_around
-        answer = await send(path, value, to, timeout, is_idempotent, wait, affinity, headers,
-                            parent)
+        answer = await send(path, value, to, timeout, idempotent or is_idempotent, wait, affinity,
+                            headers, parent)
         fields = success_of(answer)
         return Response(value_decode(fields.get("type", 0), answer.body), headers_of(fields))
 
     def stream(self, path: str, value: Value = b"", *, to: SessionId | None = None,
                timeout: Duration = 0, total_timeout: Duration = 0, window: int = WINDOW_BYTES,
-               is_idempotent: bool = False, wait: Duration = 0, affinity: str | None = None,
-               headers: Headers = (), parent: ParentOption = ...) -> Stream:
+               idempotent: bool = False, wait: Duration = 0, affinity: str | None = None,
+               headers: Headers = (), parent: ParentOption = ..., is_idempotent: bool = False
+               ) -> Stream:
         """Returns the pieces of a response, for `async for`. The request is sent when the iteration
         or an `async with` begins, and leaving either cancels the handler. A plain response is one
         piece. A failure raises Error after all pieces that have arrived; if there were any, it is
@@ -250,8 +253,8 @@ class Requests:
         kind, body = value_encode(value)
         outer, limits = _parent_of(parent), stream_fields(window, seconds(total_timeout))
         headers = headers_decode(request_headers_encode(headers))  # as they are now
-        encode = partial(_request_fields, path, kind, is_idempotent=is_idempotent, to=to,
-                         affinity=affinity, **limits)
+        encode = partial(_request_fields, path, kind, is_idempotent=idempotent or is_idempotent,
+                         to=to, affinity=affinity, **limits)
 
         async def send(reader: Reader, headers: Headers) -> None:
             attempt = partial(reader.attempt, partial(encode, headers=headers), body, gap, outer)
@@ -391,27 +394,29 @@ class Requests:
 
     # ---- answering ----
 
-    async def handle(self, path: str, handler: RequestHandler, *, is_direct: bool = False,
-                     direct: bool = False, is_shared: bool = False, keys: str = "",
-                     properties: str = "", concurrency: int = 0, is_sticky: bool = False,
-                     share: float | None = None, version: str = "") -> Stop:
+    async def handle(self, path: str, handler: RequestHandler, *, direct: bool = False,
+                     shared: bool = False, keys: str = "", properties: str = "",
+                     concurrency: int = 0, sticky: bool = False, share: float | None = None,
+                     version: str = "", is_direct: bool = False, is_shared: bool = False,
+                     is_sticky: bool = False) -> Stop:
         """Registers a cluster-wide handler for the path and its descendants. Returns an async
         function that unregisters it, as unhandle() does.
 
-        handler(request) returns the response, and may be async. Raising Reject(text) refuses the
-        request; any other exception becomes HANDLER_ERROR. The handler is cancelled if the caller
-        stops waiting, and is not started for a request that has expired. If the node withdraws it,
-        the client registers it again once that is permitted.
+        handler(request) returns the response, and may be async. The text of Reject, Fail or
+        Overloaded reaches the caller; any other exception is logged, and becomes HANDLER_ERROR with
+        a fixed text. The handler is cancelled if the caller stops waiting, and is not started for a
+        request that has expired. If the node withdraws it, the client registers it again once that
+        is permitted.
 
         A handler streams its response if it is a generator, or returns any other iterator or async
         iterable. Callers read that with stream(), and the generator waits while they are slow.
-        is_direct, or direct: handle only requests addressed to this session and exactly this path
-        is_shared: distribute requests evenly among the path's handlers on all nodes
+        direct, or is_direct: handle only requests addressed to this session and exactly this path
+        shared, or is_shared: distribute requests evenly among the path's handlers on all nodes
         keys, or properties: the sender's properties to include, separated by commas. *F selects all
             fixed properties and *U all others
         concurrency: how many requests it serves at once, up to 65,535; 0 means no limit. Further
             ones wait or go to other workers, or fail with OVERLOADED if they cannot finish in time
-        is_sticky: a request without `affinity` has its caller's session as the key
+        sticky, or is_sticky: a request without `affinity` has its caller's session as the key
         share: the fraction of the path's requests, or of its keys, that this handler receives, from
             0 to 1. The handlers without a share divide the rest
         version: the program's version, at most 64 bytes, which `weftctl handler ls` shows"""
@@ -420,9 +425,10 @@ class Requests:
         if self._session.options.around_handler is not None:
             handler = partial(self._handle_around, self._session.options.around_handler, handler)
         path = normal_path(path)
-        fields: dict[str, Any] = {"keys": keys or properties, "is_shared": is_shared}
+        is_sticky = sticky or is_sticky
+        fields: dict[str, Any] = {"keys": keys or properties, "is_shared": shared or is_shared}
         if is_direct or direct:
-            for name, is_given in (("is_sticky", is_sticky), ("share", share is not None),
+            for name, is_given in (("sticky", is_sticky), ("share", share is not None),
                                    ("version", bool(version))):
                 if is_given:
                     raise Error(Code.INVALID_ARGUMENT, f"{name} does not apply to a direct handler")
@@ -499,7 +505,7 @@ class Requests:
             if self._stopping.get(key) is entry:
                 del self._stopping[key]
 
-    async def unhandle(self, path: str, *, is_direct: bool = False, direct: bool = False) -> None:
+    async def unhandle(self, path: str, *, direct: bool = False, is_direct: bool = False) -> None:
         """Unregisters the handler of exactly this path. It serves until the node confirms, and
         requests in progress still complete. Those that a node has sent ahead go to other workers.
         Without a connection, it stops at once."""
@@ -677,17 +683,11 @@ class Requests:
         try:
             headers = self._response_headers(request)
         except Exception as invalid:  # an iterable of the program's can raise anything
-            if isinstance(why, Reject):
+            if is_deliberate(why):
                 why = invalid
-        if isinstance(why, Reject):  # after a piece, REJECTED would claim that nothing has run
-            code, text = Code.HANDLER_ERROR if stream_end else Code.REJECTED, str(why)
-        elif isinstance(why, StreamFailure):
-            code, text = Code.HANDLER_ERROR, str(why)
-            LOG.error("%s", why)
-        else:
-            code, text = Code.HANDLER_ERROR, f"{type(why).__name__}: {why}{_hint_for(why)}"
-            LOG.error("the handler of %s failed", request.path, exc_info=why)
-        self._respond(work, code, text, headers, times + stream_end)
+        fields, last = failure_encode(why, request.path, headers, bool(stream_end),
+                                      self._session.options.expose_errors)
+        work[0].reply(Kind.RESPONSE, fields + times + stream_end + last, b"", work[1])
 
     def _give_up(self, job: Job) -> None:
         self._respond(job.work, Code.HANDLER_ERROR, "the request has expired or was cancelled",
@@ -704,10 +704,8 @@ class Requests:
                               "messages while it reconnected", times=self._times(job) + end)
                 self._at_work.cancel(job.work)
 
-    def _respond(self, work: Work, code: Code, text: str, headers: bytes = b"",
-                 times: bytes = b"") -> None:
-        text = text.replace("\0", " ").encode(errors="replace")[:TEXT_BYTES].decode(errors="ignore")
-        fields = wire.encode("response", {"outcome": code, "message": text, "headers": headers})
+    def _respond(self, work: Work, code: Code, text: str, times: bytes = b"") -> None:
+        fields = wire.encode("response", {"outcome": code, "message": fit_text(text)})
         work[0].reply(Kind.RESPONSE, fields + times, b"", work[1])
 
     def _cancelled(self, channel: Channel, message: Message) -> None:
@@ -761,13 +759,6 @@ def _failure_fields(job: Job) -> bytes:
     return job.producer.end_fields() if job.producer is not None and job.producer.offset else b""
 
 
-def _hint_for(why: BaseException) -> str:
-    """Explains the error with which a process pool refuses to return a generator."""
-    if isinstance(why, TypeError) and "cannot pickle" in str(why) and "generator'" in str(why):
-        return "; a stream cannot come from another process, so yield each piece in the handler"
-    return ""
-
-
 def _is_unwanted(handler: Handler, read_at: float) -> bool:
     """Returns whether a request that was sent ahead is better served elsewhere: its handler is
     unregistered, and it has waited in the backlog since before that, or would have to wait."""
@@ -785,7 +776,7 @@ def _part_of(message: Message) -> Part:
     code = code_of(fields["outcome"])
     value = value_decode(fields.get("type", 0), message.body) if code == Code.OK else None
     return Part(fields["session"], code, value, fields.get("message", ""), fields.get("name", ""),
-                headers_of(fields), fields.get("principal", ""))
+                headers_of(fields), fields.get("principal", ""), fields.get("app_code"))
 
 
 def _parts_of(message: Message, parts: list[Part]) -> Parts:

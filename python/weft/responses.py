@@ -26,6 +26,6 @@ def success_of(answer: Message) -> Mapping[str, Any]:
     fields = wire.decode_known("response", answer.fields)
     if fields["outcome"] != Code.OK:
         error = Error(fields["outcome"], fields.get("message", ""))
-        error.headers = headers_of(fields)
+        error.headers, error.app_code = headers_of(fields), fields.get("app_code")
         raise error
     return fields

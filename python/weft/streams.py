@@ -155,7 +155,7 @@ class Reader:
             error = Error(why.code, f"the stream is incomplete after {self._count} pieces: "
                           f"{why.text}")
             error.incomplete = error.may_have_run = True
-            error.headers = why.headers or self.headers
+            error.headers, error.app_code = why.headers or self.headers, why.app_code
             return error
         return why
 

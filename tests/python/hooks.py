@@ -10,6 +10,7 @@ import weft
 from weft import wire
 from weft.emit_fields import headers_decode
 from weft.numbers import Code, Kind
+from weft.outcomes import HIDDEN
 
 SPAN = contextvars.ContextVar("span", default=None)
 
@@ -84,9 +85,9 @@ class Hooks(StreamTest):
             raise KeyError
 
         self.outer = self.inner = swallow
-        self.assert_cut(await read(await self.served(fail)), [1], Code.HANDLER_ERROR, "KeyError")
+        self.assert_cut(await read(await self.served(fail)), [1], Code.HANDLER_ERROR, HIDDEN)
         await self.worker.handle("plain", lambda _: 1 / 0)
-        with self.assertRaisesRegex(weft.Error, "HANDLER_ERROR: ZeroDivisionError"):
+        with self.assertRaisesRegex(weft.Error, f"HANDLER_ERROR: {HIDDEN}"):
             await self.caller.request("plain")
         self.assertEqual(self.events, [KeyError, weft.Error, ZeroDivisionError, weft.Error])
 
@@ -117,7 +118,7 @@ class Hooks(StreamTest):
                 await self.caller.request("job")
             self.assertEqual(caught.exception.may_have_run, has_run)
         self.outer, self.inner = self.trace_call, never
-        with self.assertRaisesRegex(weft.Error, "HANDLER_ERROR: .*around_handler has returned"):
+        with self.assertRaisesRegex(weft.Error, f"HANDLER_ERROR: {HIDDEN}"):
             await self.caller.request("job")
         with self.assertRaisesRegex(ValueError, "around_handler is 5"):
             weft.Options(around_handler=5)

@@ -372,6 +372,8 @@ class Leaving(StreamTest):
 
 
 class Failures(StreamTest):
+    worker_options = {"expose_errors": True}
+
     async def fails(self, pieces, why=None):
         async def work(_):
             for piece in pieces:

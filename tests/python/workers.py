@@ -450,7 +450,7 @@ class Concurrency(WorkerTest):
         calls = [register("job", print, concurrency=bad) for bad in (-1, 65536, 1.5, "2", True)
                  for register in (self.client.handle, self.client.handle_logins)]
         for call in *calls, self.client.handle("job", print, direct=True, is_sticky=True):
-            with self.assertRaisesRegex(weft.Error, "INVALID_ARGUMENT: (concurrency|is_sticky)"):
+            with self.assertRaisesRegex(weft.Error, "INVALID_ARGUMENT: (concurrency|sticky)"):
                 await call
 
     async def test_the_rest_waits_in_order_without_blocking_other_paths(self):
@@ -690,7 +690,7 @@ class KeysAndHeaders(WorkerTest):
         for rejects in False, True:
             fields = await self.response_of(work)
             self.assertEqual((fields["outcome"], "headers" in fields), (Code.HANDLER_ERROR, False))
-            self.assertIn("'weft-x' is reserved", fields["message"])
+            self.assertEqual(fields["message"], "the handler failed; see its log")
 
 
 class Shares(WorkerTest):

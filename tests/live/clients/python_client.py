@@ -316,7 +316,7 @@ def wrong_input_gets_an_error_that_says_so(mesh):
             text = await fails(client.request("shop", "no"), code.REJECTED)
             check(text == "out of stock", f"the handler's words: {text}")
             text = await fails(client.request("shop", 0), code.HANDLER_ERROR)
-            check("ZeroDivisionError" in text, f"names the error: {text}")
+            check("see its log" in text and "Zero" not in text, f"hides the error: {text}")
             await fails(client.request("a//b"), code.INVALID_PATH)
             await fails(client.request("shop", 1 << 64), code.INVALID_ARGUMENT)
             await fails(client.request("shop", {1, 2}), code.INVALID_ARGUMENT)
