@@ -15,8 +15,9 @@ from npm import install
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 HERE = pathlib.Path(__file__).resolve().parent / "javascript"
-JUDGED = ["web", "tests/web", "tests/live", "tests/conformance", "examples"]
-FOR_NODE = ["web/make_openapi.mjs", "examples/hooks/ship.mjs", "examples/hooks/shop.mjs"]
+JUDGED = ["web", "tests/web", "tests/live", "tests/conformance", "examples", "bench/peers/drivers"]
+FOR_NODE = ["web/make_openapi.mjs", "examples/hooks/ship.mjs", "examples/hooks/shop.mjs",
+            "bench/peers/drivers/driver.mjs"]
 SKIPPED = 77
 
 

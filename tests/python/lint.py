@@ -17,7 +17,9 @@ TYPED = [["python/weft"], ["examples/shop"], ["examples/http/price.py", "docs/pi
          ["examples/archive"], ["docs/pictures/timeline.py"],
          ["packaging/references.py"], ["tests/suites/shard.py"],
          ["tests/sim/reports.py", "tests/sim/verdicts.py"],
-         [f"bench/peers/{name}.py" for name in ("deliveries", "capacity", "scaling", "streams")]]
+         ["bench/peers/drivers/driver.py"],
+         [f"bench/peers/{name}.py"
+          for name in ("deliveries", "capacity", "libraries", "scaling", "streams")]]
 
 
 def main():

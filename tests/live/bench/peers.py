@@ -1,6 +1,6 @@
-"""bench/peers/requests.py, deliveries.py, pools.py, streams.py and capacity.py run: their programs
-build, each system answers, the tables have their ratios. Without NATS and Bun, which a test need
-not install."""
+"""bench/peers/requests.py, deliveries.py, pools.py, streams.py, capacity.py and libraries.py run:
+their programs build, each system answers, the tables have their ratios. Without NATS and Bun, which
+a test need not install."""
 
 import json
 import os
@@ -8,7 +8,7 @@ import socket
 import subprocess
 import sys
 
-from _mesh import BIN, SOURCE, check, run_tests
+from _mesh import BIN, IS_SANITIZED, SOURCE, check, run_tests
 
 sys.path.append(os.path.join(SOURCE, "bench", "peers"))
 from _servers import Program  # noqa: E402
@@ -92,6 +92,25 @@ def capacity_is_measured_under_a_cpu_limit(mesh):
         check(file.read().count("<circle") == 2, "the chart has a point for each size")
 
 
+def each_library_sends_requests_and_messages(_):
+    libraries = {"js": "JavaScript", "py": "Python"}
+    if not IS_SANITIZED:  # the script links libweft without the sanitizers' libraries
+        libraries["c"] = "C"
+    shapes = [f"{library}:{rest}" for library in libraries
+              for rest in ("paths:json:200:4", "among3:bytes:64:10")]
+    done = subprocess.run(
+        [sys.executable, "-B", os.path.join(SOURCE, "bench", "peers", "libraries.py"), "--bin", BIN,
+         "--no-peers", "--rounds", "1", "--seconds", "0.02", "--shapes", ",".join(shapes)],
+        stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=240, check=False)
+    if "was built without a web port" in done.stderr + done.stdout:
+        return
+    check(done.returncode == 0, f"it succeeds: {done}")
+    for name in libraries.values():
+        check(f"| {name} | Request, new paths | 200 B of JSON | 4 | " in done.stdout and
+              f"| {name} | Emit, 3 subscriptions | 64 B | 10 | " in done.stdout,
+              f"the table has the rows of {name}: {done.stdout}")
+
+
 def the_generator_rejects_a_server_that_conflates(mesh):
     """A stand-in for NATS delivers only the second update of a burst."""
     many = Program(mesh.folder, "many", "-lssl", "-lcrypto")
@@ -114,4 +133,5 @@ def the_generator_rejects_a_server_that_conflates(mesh):
 run_tests([weft_is_measured_beside_libzmq_by_hand, many_sessions_are_measured_over_both_transports,
            deliveries_are_compared_between_two_configurations,
            pools_are_compared_between_two_builds, capacity_is_measured_under_a_cpu_limit,
-           a_lone_piece_is_timed_beside_a_response, the_generator_rejects_a_server_that_conflates])
+           a_lone_piece_is_timed_beside_a_response, each_library_sends_requests_and_messages,
+           the_generator_rejects_a_server_that_conflates])
