@@ -18,7 +18,7 @@ import { KINDS, TABLES } from './wire.js';
  *             limit: number }} Field
  */
 
-export const WANTS_ANSWER = 1, MERGEABLE = 2;
+export const WANTS_ANSWER = 1, MERGEABLE = 2, HAS_PATHS = 8;
 export const EMPTY = new Uint8Array(0);
 const VERSION = 1, CLIENT_CHANNEL = 1, MAGIC = 0x54464557;
 const ENVELOPE_BYTES = 8, HEADER_BYTES = 16, PACK_MAX = 64, PACK_FIELDS_MAX = 512;
@@ -36,6 +36,8 @@ const schemas = new Map(Object.entries(TABLES).map(([name, rows]) => [name, rows
 const kindsByNumber = [];
 for (const [kind, { number, table }] of Object.entries(KINDS))
     kindsByNumber[number] = { kind: /** @type {Kind} */ (kind), schema: schemas.get(table) ?? [] };
+
+const [PATH] = schemas.get('request') ?? [], NO_DATA = viewOf(EMPTY);
 
 /** @param {string} row @returns {Field} */
 function parseRow(row) {
@@ -183,9 +185,16 @@ export function readGroups(bytes, table) {
 }
 
 /** Reads the values of REQUESTS or RESPONSES. All numbers of a pack differ in their lowest six
- *  bits only. @param {Incoming} message */
-export function readPack(message) {
-    const values = readParts(message.body);
+ *  bits only. @param {Incoming} message
+ *  @param {string[]} [paths] receives the path of each request, if the pack has them */
+export function readPack(message, paths = []) {
+    let values = readParts(message.body);
+    if (message.kind === 'REQUESTS' && message.flags & HAS_PATHS) {
+        if (values.length % 2 === 1) malformed('a path has no value');
+        for (let at = 0; at < values.length; at += 2)
+            paths.push(readValue(PATH, values[at], NO_DATA, 0, values[at].length));
+        values = values.filter((_, at) => at % 2 === 1);
+    }
     const room = PACK_MAX - Number(BigInt(message.correlation) % BigInt(PACK_MAX));
     const fieldsBytes = message.bytes - HEADER_BYTES - message.body.length;
     if (values.length === 0 || values.length > room || fieldsBytes > PACK_FIELDS_MAX)

@@ -432,10 +432,11 @@ export class Handlers {
     request(message, connection) {
         if (message.kind === 'REQUEST')
             return this.#serve(connection, message.correlation, message.fields, message.body);
-        readPack(message).forEach((value, at) => {
-            const { correlation: first } = message;
+        const { correlation: first, fields } = message, /** @type {string[]} */ paths = [];
+        readPack(message, paths).forEach((value, at) => {
             const number = typeof first === 'bigint' ? first + BigInt(at) : first + at;
-            this.#serve(connection, number, message.fields, value);
+            this.#serve(connection, number,
+                paths.length > 0 ? { ...fields, path: paths[at] } : fields, value);
         });
     }
 

@@ -409,6 +409,7 @@ export class Session {
                 reconnect_ms: this.#reconnectMs, takes_rechecks: true, takes_mergeable: true,
                 takes_large: true, resends_calls: true, window: INBOX_WINDOW, takes_progress: true,
                 can_move: true, returns_at_once: true, ...resumed, ...this.#named,
+                takes_paths: true,
                 takes_any_node: this.#addresses.hasOthers, nodes: this.#addresses.wantedNodes,
                 previous: (this.#named && this.id) || undefined,
                 ping_interval_s: this.#named?.will && this.#idlePolicy.announcedS,
