@@ -4,7 +4,7 @@ calls that the node has to answer. It can have several connections in a row."""
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from . import wire
@@ -19,6 +19,10 @@ from .wire import Message
 # These have no place in the order of callbacks, so they overtake the backlog.
 _URGENT = frozenset({Kind.CANCEL, Kind.STREAM_ACK, Kind.WELCOME, Kind.REFUSED, Kind.PONG, Kind.MOVE,
                      Kind.RENEW})
+# As plain ints, because looking up a member of an enum costs as much as a function call.
+_RESPONSE, _PING, _GRANT, _GOODBYE = map(int, (Kind.RESPONSE, Kind.PING, Kind.GRANT, Kind.GOODBYE))
+_PACKS = frozenset({Kind.REQUESTS, Kind.RESPONSES})
+_UNNUMBERED_MAX = _GOODBYE
 BATCH_S = 0.0002  # shorter jobs share a frame, which would cost more than they do
 
 
@@ -196,63 +200,61 @@ class Channel:
 
     # ---- receiving ----
 
-    def _frame(self, frame: bytes) -> None:
+    def _frame(self, frame: wire.Frame) -> None:
         backlog = self._backlog
         self.heard, self.read_at = self.loop.time(), backlog.clock()
         self.is_unconflated = False
         backlog.received(self)
         try:
-            for message in wire.messages(frame):
-                kind = message.kind
-                if kind > Kind.GOODBYE:
-                    self.credit.took(wire.HEADER.size + len(message.fields) + len(message.body))
-                if message.flags & wire.UNCONFLATED:
-                    self.is_unconflated = True
-                if kind in WORK:
-                    self._admit(message)
-                elif kind == Kind.REQUESTS:
-                    for at, value in enumerate(wire.pack_values(message.body)):
-                        self._admit(Message(Kind.REQUEST, 0, message.correlation + at,
-                                            message.fields, value))
-                elif kind == Kind.PING:
-                    self.tell(Kind.PONG, correlation=message.correlation)
-                elif kind == Kind.GRANT:
-                    self.outbox.acknowledge(wire.decode("client_grant", message.fields)
-                                            .get("received_seq", 0))
-                elif not backlog.is_active or kind in _URGENT:
-                    self._deliver(message)
-                elif kind == Kind.GOODBYE:
-                    backlog.park(self)
-                    self._deliver(message)
-                else:
-                    backlog.put(self, message)
+            self._dispatch(self._unpack(frame))
         except wire.Malformed as why:
             self._malformed(why)
         if not self._is_grant_postponed:
             self.grant()
 
-    def _admit(self, message: Message) -> None:
-        """Starts a request or login, or queues it."""
-        if self._backlog.is_active or not self._backlog.may_start():
-            self._backlog.put(self, message)
-        else:
-            self._receive(self, message)
+    def _unpack(self, frame: wire.Frame) -> Iterator[Message]:
+        """Yields the messages of a frame, with those of its packs, and counts them."""
+        took, header_bytes = self.credit.took, wire.HEADER.size
+        for message in wire.messages(frame):
+            kind, flags, _, fields, body = message
+            if kind > _UNNUMBERED_MAX:
+                took(header_bytes + len(fields) + len(body))
+            if flags & wire.UNCONFLATED:
+                self.is_unconflated = True
+            if kind in _PACKS:
+                yield from wire.unpack(message)
+            else:
+                yield message
 
-    def _deliver(self, message: Message) -> None:
-        if message.kind == Kind.RESPONSE:
-            self.answer(message)
-        elif message.kind == Kind.RESPONSES:
-            for at, value in enumerate(wire.pack_values(message.body)):
-                self.answer(Message(Kind.RESPONSE, 0, message.correlation + at, message.fields,
-                                    value))
-        else:
-            self._receive(self, message)
+    def _dispatch(self, messages: Iterable[Message]) -> None:
+        """Delivers messages, or queues them behind those that wait."""
+        backlog = self._backlog
+        for message in messages:
+            kind = message.kind
+            if kind in WORK:
+                if backlog.is_active or not backlog.may_start():
+                    backlog.put(self, message)
+                else:
+                    self._receive(self, message)
+            elif kind == _PING:
+                self.tell(Kind.PONG, correlation=message.correlation)
+            elif kind == _GRANT:
+                self.outbox.acknowledge(wire.decode("client_grant", message.fields)
+                                        .get("received_seq", 0))
+            elif backlog.is_active and kind not in _URGENT and kind != _GOODBYE:
+                backlog.put(self, message)
+            elif kind == _RESPONSE:
+                self.answer(message)
+            else:
+                if kind == _GOODBYE:
+                    backlog.park(self)
+                self._receive(self, message)
 
     def deliver_late(self, message: Message, read_at: float, is_unconflated: bool) -> None:
         """Delivers a message from the backlog, with the state of its frame."""
         self.read_at, self.is_unconflated = read_at, is_unconflated
         try:
-            self._deliver(message)
+            self._receive(self, message)
         except wire.Malformed as why:
             self._malformed(why)
 

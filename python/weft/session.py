@@ -107,7 +107,8 @@ class Session:
         self.backlog = Backlog(self.window, self.grant)
         self.here = self._new_channel()
         self.former: Channel | None = None  # of a node that drains, and ends what it began
-        self.receivers: dict[int, Callable[[Channel, Message], None]] = {}
+        self.receivers: dict[int, Callable[[Channel, Message], None]] = dict.fromkeys(
+            (Kind.RESPONSE, Kind.TOPIC), Channel.answer)
         self.standings = Standings(self)
         self.left: list[Callable[[Channel], None]] = []  # called when a node's numbers are void
         # Called at a new node: whether the session is still the same.
@@ -387,8 +388,9 @@ class Session:
 
     def _receive(self, channel: Channel, message: Message) -> None:
         kind = message.kind
-        if kind in self.receivers:
-            self.receivers[kind](channel, message)
+        receiver = self.receivers.get(kind)
+        if receiver is not None:
+            receiver(channel, message)
         elif kind == Kind.WELCOME:
             self._welcomed(channel, message)
         elif kind == Kind.REFUSED:
@@ -424,7 +426,7 @@ class Session:
             "takes_large": True, "resends_calls": True, "window": INBOX_WINDOW,
             "takes_pieces": True, "takes_deltas": options.deltas, "can_move": True,
             "returns_at_once": True, "takes_addresses": True, "takes_mergeable": True,
-            **self._named}
+            "takes_paths": True, **self._named}
         if self._named:
             fields.update(previous=self.id)
         if self.id is not None and self._token:

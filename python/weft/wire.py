@@ -5,26 +5,36 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
+from itertools import count
 from typing import Any, NamedTuple
 
 from .fields import FIELDS
-from .numbers import Code
+from .numbers import Code, Kind
 
 ENVELOPE = b"WEFT\x01\x01\x00\x00"  # version 1, channel 1: client
 HEADER = struct.Struct("<BBHIQ")  # kind, flags, bytes of fields, bytes of body, correlation
 WANTS_ANSWER = 1
 MERGEABLE = 2  # an UPDATE that the path's next one replaces, if that has the flag too
 UNCONFLATED = 4  # conflation is off for this message and for the rest of its frame
+HAS_PATHS = 8  # each request of a pack has a path of its own
 UNSENT = 0x100  # flags an ERROR that this client has made for a call that no node has received
 PACK_MAX = 64  # messages that one pack can stand for
 MUST_UNDERSTAND = 0x80
+# From this size, avoiding the copy of a frame or body is worth the extra objects that it takes.
+LARGE_BYTES = 16 * 1024
 STREAM_MESSAGE_BYTES = 64  # by which each STREAM_DATA advances the offset, beside its body
 
 _ID = struct.Struct("<QQ")
 _LENGTH = struct.Struct("<I")
+_PATH_TAG = 1  # in every schema whose fields split_path() and path_field() handle
+_SHORT_BYTES = 254  # a shorter field has a length of one byte
+_PATH_HEADS = [bytes((_PATH_TAG, size)) for size in range(_SHORT_BYTES)]
 _SESSION_ID = re.compile(r"([0-9a-fA-F]{16})-([0-9a-fA-F]{16})")
+
+# A large frame may be a view of the link's buffer, which is valid only while the frame is read.
+Frame = bytes | memoryview
 
 
 class Malformed(Exception):
@@ -55,7 +65,8 @@ class SessionId(NamedTuple):
 
 
 class Message(NamedTuple):
-    """One message of a frame. Its fields are still encoded."""
+    """One message of a frame. Its fields are still encoded. The body of a pack may be a view of its
+    frame, so unpack() must follow at once."""
 
     kind: int
     flags: int
@@ -74,10 +85,23 @@ class _Field(NamedTuple):
 
 
 _NONE = SessionId(0, 0)
+_PACKS = {Kind.REQUESTS.value: Kind.REQUEST.value, Kind.RESPONSES.value: Kind.RESPONSE.value}
 _SCHEMAS = {name: [_Field(*row) for row in rows] for name, rows in FIELDS.items()}
-_BY_TAG = {name: {field.tag: field for field in fields} for name, fields in _SCHEMAS.items()}
 _REQUIRED = {name: frozenset(field.name for field in fields if field.is_required)
              for name, fields in _SCHEMAS.items()}
+# These tables are plain tuples, which unpack faster than _Field.
+_ENCODERS = {name: [(field.name, field.is_required, field) for field in fields]
+             for name, fields in _SCHEMAS.items()}
+_DECODERS = {name: {field.tag: (field.name, field.type == "uint", field.most or 1, field)
+                    for field in fields} for name, fields in _SCHEMAS.items()}
+_UINT_MAX = 2 ** 64 - 1
+_UINT_BYTES = [1] * 9 + [2] * 8 + [4] * 16 + [8] * 32  # by the number's bits
+
+# Bound once, because on a hot path the lookups cost as much as the calls.
+_from_bytes = int.from_bytes
+_header_at, _length_at = HEADER.unpack_from, _LENGTH.unpack_from
+# It skips the __new__ of a NamedTuple, which is written in Python.
+new_tuple: Callable[[type[Any], tuple[Any, ...]], Any] = tuple.__new__
 
 
 # ---- fields ----
@@ -96,10 +120,9 @@ def _value_bytes(field: _Field, value: Any) -> bytes:
             number = int(value or 0)
         except (TypeError, ValueError, OverflowError):
             raise ValueError(f"{field.name} is {value!r:.60}, and must be a number") from None
-        size = next((size for size in (1, 2, 4, 8) if number < 1 << 8 * size), 0)
-        if number < 0 or size == 0 or field.most and number > field.most:
+        if not 0 <= number <= (field.most or _UINT_MAX):
             raise ValueError(f"{field.name} is {number}, and can be 0 to {field.most}")
-        return number.to_bytes(size, "little")
+        return number.to_bytes(_UINT_BYTES[number.bit_length()], "little")
     if field.type == "id":
         if not isinstance(value, SessionId):
             raise ValueError(f"{field.name} is {value!r}, no SessionId: SessionId.parse(text) "
@@ -115,34 +138,43 @@ def _value_bytes(field: _Field, value: Any) -> bytes:
     return data
 
 
+def _length_bytes(size: int) -> bytes:
+    """Encodes the length of a field that is not short."""
+    if size < 1 << 16:
+        return b"\xfe" + size.to_bytes(2, "little")
+    return b"\xff" + size.to_bytes(4, "little")
+
+
 def encode(schema: str, values: Mapping[str, Any]) -> bytes:
     """Encodes fields. Leaves out those that are zero, false or empty, unless they are required.
     Raises ValueError, which names the field, for a value beyond its limit."""
-    out = bytearray()
-    for field in _SCHEMAS[schema]:
-        value = values.get(field.name)
-        if not field.is_required and (not value or value == _NONE):
+    out, get = bytearray(), values.get
+    for name, is_required, field in _ENCODERS[schema]:
+        value = get(name)
+        if not is_required and (not value or value == _NONE):
             continue
         data = _value_bytes(field, value)
-        out.append(field.tag | (MUST_UNDERSTAND if field.must_understand else 0))
-        size = len(data)
-        if size < 254:
-            out.append(size)
-        elif size < 1 << 16:
-            out += b"\xfe" + size.to_bytes(2, "little")
+        out.append(field.tag | MUST_UNDERSTAND if field.must_understand else field.tag)
+        if len(data) < _SHORT_BYTES:
+            out.append(len(data))
         else:
-            out += b"\xff" + size.to_bytes(4, "little")
+            out += _length_bytes(len(data))
         out += data
     return bytes(out)
 
 
+def _number_read(field: _Field, data: bytes) -> int:
+    number = _from_bytes(data, "little")
+    if len(data) not in (1, 2, 4, 8) or number > (field.most or 1):
+        raise Malformed(f"{field.name} is no number that it can be")
+    return number
+
+
 def _value_read(field: _Field, data: bytes) -> Any:
+    """Decodes a field that is no uint."""
     size = len(data)
-    if field.type in ("uint", "bool"):
-        number = int.from_bytes(data, "little")
-        if size not in (1, 2, 4, 8) or number > (field.most or 1):
-            raise Malformed(f"{field.name} is no number that it can be")
-        return number if field.type == "uint" else bool(number)
+    if field.type == "bool":
+        return bool(_number_read(field, data))
     if field.type == "id":
         if size != _ID.size:
             raise Malformed(f"{field.name} has {size} bytes, not {_ID.size}")
@@ -162,28 +194,34 @@ def _value_read(field: _Field, data: bytes) -> Any:
 
 def decode(schema: str, data: bytes) -> dict[str, Any]:
     """Decodes fields. One that is absent is zero, false or empty, and not in the answer."""
-    by_tag, values = _BY_TAG[schema], {}
+    decoders, values = _DECODERS[schema], {}
     at = last = 0
     end = len(data)
     while at < end:
-        if at + 2 > end:
+        begin = at + 2
+        if begin > end:
             raise Malformed("a field is cut off")
-        tag, size = data[at] & ~MUST_UNDERSTAND, data[at + 1]
-        field = by_tag.get(tag)
+        tag, size = data[at] & 0x7f, data[at + 1]  # without MUST_UNDERSTAND
+        decoder = decoders.get(tag)
         if tag <= last:
             raise Malformed("tags do not ascend")
-        if field is None and data[at] & MUST_UNDERSTAND:
+        if decoder is None and data[at] & MUST_UNDERSTAND:
             raise Malformed(f"field {tag} is not known, and must be", Code.VERSION_MISMATCH)
-        at, last = at + 2, tag
-        if size >= 254:
-            width = 2 if size == 254 else 4
-            size = int.from_bytes(data[at:at + width], "little")
-            at += width
-        if at + size > end:
+        if size >= _SHORT_BYTES:
+            begin += 2 if size == _SHORT_BYTES else 4
+            size = _from_bytes(data[at + 2:begin], "little")
+        at, last = begin + size, tag
+        if at > end:
             raise Malformed("a field is cut off")
-        if field is not None:
-            values[field.name] = _value_read(field, data[at:at + size])
-        at += size
+        if decoder is None:
+            continue
+        name, is_uint, most, field = decoder
+        if not is_uint:
+            values[name] = _value_read(field, data[begin:at])
+        elif size == 1 and data[begin] <= most:
+            values[name] = data[begin]
+        else:
+            values[name] = _number_read(field, data[begin:at])
     if not _REQUIRED[schema] <= values.keys():
         missing = ", ".join(sorted(_REQUIRED[schema] - values.keys()))
         raise Malformed(f"{schema} lacks {missing}")
@@ -192,6 +230,50 @@ def decode(schema: str, data: bytes) -> dict[str, Any]:
 
 # The same few fields come with almost every response: an outcome, and the type of its value.
 decode_known = lru_cache(maxsize=1024)(decode)
+
+
+# ---- paths ----
+# Paths such as orders/<id> change with every message, while the other fields repeat. Handling the
+# path apart lets callers cache those.
+
+
+def path_field(path: bytes) -> bytes:
+    """Encodes the field `path`, which precedes all others. It does not validate the path."""
+    if len(path) < _SHORT_BYTES:
+        return _PATH_HEADS[len(path)] + path
+    return bytes((_PATH_TAG,)) + _length_bytes(len(path)) + path
+
+
+def _find_path(fields: bytes) -> tuple[int, int]:
+    """Returns where the value of the field `path` begins and ends. Raises Malformed."""
+    if len(fields) < 2 or fields[0] & ~MUST_UNDERSTAND != _PATH_TAG:
+        raise Malformed("the first field is not the path")
+    begin, size = 2, fields[1]
+    if size >= _SHORT_BYTES:
+        begin += 2 if size == _SHORT_BYTES else 4
+        size = _from_bytes(fields[2:begin], "little")
+    if begin + size > len(fields):
+        raise Malformed("a field is cut off")
+    return begin, begin + size
+
+
+def split_path(fields: bytes) -> tuple[str, bytes]:
+    """Returns the decoded path, and the other fields still encoded. Raises Malformed."""
+    try:
+        end = fields[1] + 2
+        path = fields[2:end].decode()
+        if (fields[0] == _PATH_TAG and end < _SHORT_BYTES and end <= len(fields) and
+                "\0" not in path):
+            return path, fields[end:]
+    except (IndexError, UnicodeDecodeError):
+        pass
+    begin, end = _find_path(fields)
+    return _value_read(_SCHEMAS["request"][0], fields[begin:end]), fields[end:]
+
+
+def without_path(fields: bytes) -> bytes:
+    """Returns the encoded fields that follow the path. Raises Malformed."""
+    return fields[_find_path(fields)[1]:]
 
 
 # ---- groups and packs ----
@@ -203,19 +285,20 @@ def groups_encode(schema: str, rows: Iterable[Mapping[str, Any]]) -> bytes:
     return b"".join(_LENGTH.pack(len(group)) + group for group in groups)
 
 
-def _split(data: bytes) -> list[bytes]:
+def _split(data: Frame) -> list[bytes]:
     """Takes apart what stands behind lengths of four bytes."""
-    parts, at, end = [], 0, len(data)
-    while at < end:
-        if at + _LENGTH.size > end:
-            raise Malformed("a length is cut off")
-        size, = _LENGTH.unpack_from(data, at)
-        at += _LENGTH.size
-        if at + size > end:
-            raise Malformed("a group or value is cut off")
-        parts.append(data[at:at + size])
-        at += size
-    return parts
+    parts: list[Any] = []
+    at, end = 0, len(data)
+    try:
+        while at < end:
+            begin = at + 4
+            at = begin + _length_at(data, at)[0]
+            parts.append(data[begin:at])
+    except struct.error:
+        raise Malformed("a length is cut off") from None
+    if at > end:
+        raise Malformed("a group or value is cut off")
+    return parts if isinstance(data, bytes) else list(map(bytes, parts))
 
 
 def groups_decode(schema: str, data: bytes) -> list[dict[str, Any]]:
@@ -229,6 +312,20 @@ def pack_values(body: bytes) -> list[bytes]:
     if not 0 < len(values) <= PACK_MAX:
         raise Malformed(f"a pack of {len(values)} values")
     return values
+
+
+def unpack(pack: Message) -> list[Message]:
+    """Returns the messages that REQUESTS or RESPONSES stands for. Raises Malformed."""
+    pack_kind, flags, first, fields, body = pack
+    kind = _PACKS[pack_kind]
+    if not flags & HAS_PATHS or pack_kind != Kind.REQUESTS:
+        return [new_tuple(Message, (kind, 0, number, fields, value))
+                for number, value in enumerate(pack_values(body), first)]
+    parts, rest = _split(body), without_path(fields)
+    if len(parts) % 2 or not 0 < len(parts) <= 2 * PACK_MAX:
+        raise Malformed(f"a pack of {len(parts)} paths and values")
+    return [new_tuple(Message, (kind, 0, number, path_field(path) + rest, value))
+            for number, path, value in zip(count(first), parts[::2], parts[1::2])]
 
 
 def stream_pieces(body: bytes) -> list[bytes]:
@@ -259,23 +356,32 @@ def message(kind: int, fields: bytes = b"", body: bytes = b"", correlation: int 
     return HEADER.pack(kind, flags, len(fields), len(body), correlation) + fields + body
 
 
-def messages(frame: bytes) -> list[Message]:
+def messages(frame: Frame) -> list[Message]:
     """Takes a frame apart. Raises Malformed if any of it can't be read."""
-    if len(frame) < len(ENVELOPE) or frame[:4] != ENVELOPE[:4] or frame[5] != ENVELOPE[5]:
-        raise Malformed("no frame for a client of weft")
-    if frame[4] != ENVELOPE[4]:
-        raise Malformed(f"wire version {frame[4]}", Code.VERSION_MISMATCH)
-    found, at, end = [], len(ENVELOPE), len(frame)
-    while at < end:
-        if at + HEADER.size > end:
-            raise Malformed("a message is cut off")
-        kind, flags, fields_bytes, body_bytes, correlation = HEADER.unpack_from(frame, at)
-        body_at = at + HEADER.size + fields_bytes
-        if body_at + body_bytes > end:
-            raise Malformed("a message is cut off")
-        found.append(Message(kind, flags, correlation, frame[at + HEADER.size:body_at],
-                             frame[body_at:body_at + body_bytes]))
-        at = body_at + body_bytes
+    at, end = len(ENVELOPE), len(frame)
+    if frame[:at] != ENVELOPE:
+        if end < at or frame[:4] != ENVELOPE[:4] or frame[5] != ENVELOPE[5]:
+            raise Malformed("no frame for a client of weft")
+        if frame[4] != ENVELOPE[4]:
+            raise Malformed(f"wire version {frame[4]}", Code.VERSION_MISMATCH)
+    found: list[Message] = []
+    header_bytes = HEADER.size
+    try:
+        while at < end:
+            kind, flags, fields_bytes, body_bytes, correlation = _header_at(frame, at)
+            fields_at = at + header_bytes
+            body_at = fields_at + fields_bytes
+            at = body_at + body_bytes
+            found.append(new_tuple(Message, (kind, flags, correlation, frame[fields_at:body_at],
+                                             frame[body_at:at])))
+    except struct.error:
+        raise Malformed("a message is cut off") from None
+    if at > end:
+        raise Malformed("a message is cut off")
     if not found:
         raise Malformed("a frame without a message")
-    return found
+    if isinstance(frame, bytes):
+        return found
+    return [new_tuple(Message, (kind, flags, correlation, bytes(fields),
+                                body if kind in _PACKS else bytes(body)))
+            for kind, flags, correlation, fields, body in found]
