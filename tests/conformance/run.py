@@ -14,7 +14,8 @@ sys.path.insert(0, os.path.join(HERE, "..", "live", "helpers"))
 from _mesh import LIMIT_S, Failed, check, run_tests, wait_until  # noqa: E402
 
 RUNNER, sys.argv[1:] = sys.argv[1:], []
-OWN = ("about", "expect", "retry")  # what a runner need not know of a step
+HAS_EXCEPTIONS = any(word.endswith((".py", ".mjs")) for word in RUNNER)
+OWN = ("about", "expect", "retry", "needs_exceptions")  # what a runner need not know of a step
 
 
 class Runner:
@@ -122,6 +123,8 @@ def all_steps_have_their_results(mesh):
     runner, names = Runner(mesh), {}
     try:
         for step in steps:
+            if step.get("needs_exceptions") and not HAS_EXCEPTIONS:
+                continue
             if "about" in step:
                 print(" ", step["about"], flush=True)
             if step["do"] == "kill":  # what had no copy yet would be lost

@@ -3,9 +3,6 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { connect, typed, WeftError } from '../../web/client/weft.js';
 
-// Node has a WebSocket of its own from version 22 on.
-const { WebSocket } = await import('/usr/share/nodejs/ws/wrapper.mjs');
-
 /** A step's value as the client takes it. */
 function read(value) {
     const [[type, data]] = Object.entries(value);
@@ -53,11 +50,12 @@ function writeUpdate(value, { path, type, gone, missed, isSnapshot = false, isRe
 
 function writeError(error) {
     if (!(error instanceof WeftError)) throw error;
-    return { error: error.code, text: error.message, may_have_run: error.mayHaveRun };
+    const { code, message, mayHaveRun, appCode } = error;
+    return { error: code, text: message, may_have_run: mayHaveRun, app_code: appCode };
 }
 
 /** The stream of a handler whose `answer` has pieces. */
-async function* produce(client, { pieces, end, headers }, request) {
+async function* produce(client, { pieces, end, headers, app_code: appCode }, request) {
     client.openStreams++;
     try {
         request.responseHeaders = headers;
@@ -65,7 +63,7 @@ async function* produce(client, { pieces, end, headers }, request) {
         while (end === 'repeat');
         if (end === 'never' && !request.signal.aborted) await once(request.signal, 'abort');
         if (end === 'fail') throw new Error('no paper');
-        if (end === 'reject') throw new WeftError('REJECTED', 'out of stock');
+        if (end === 'reject') throw new WeftError('REJECTED', 'out of stock', { appCode });
     } finally {
         client.openStreams--;
     }
@@ -76,7 +74,7 @@ const steps = {
     async open(client, { client: name, web, other_webs: others, properties, ...step }) {
         const urls = [web, ...others].map(address => `ws://${address}/weft`);
         const weft = await connect(urls, {
-            WebSocket, properties, inOrder: true, name: step.name,
+            properties, inOrder: true, name: step.name,
             retry: step.retry, timeout: step.timeout_ms,
             expiry: step.expiry_s && step.expiry_s * 1000,
             will: step.will && { path: step.will.path, value: read(step.will.value), delivery: 1 },
@@ -110,8 +108,12 @@ const steps = {
             if (answer.pieces) return produce(client, answer, request);
             if (answer === 'echo') return typed(type, value);
             if (answer === 'never') return new Promise(() => {});
-            if (answer.reject) throw new WeftError('REJECTED', answer.reject);
-            if (answer.fail) throw new Error(answer.fail);
+            const more = { appCode: answer.app_code };
+            if (answer.reject) throw new WeftError('REJECTED', answer.reject, more);
+            if (answer.fail) throw new WeftError('HANDLER_ERROR', answer.fail, more);
+            if (answer.overloaded) throw new WeftError('OVERLOADED', answer.overloaded);
+            if (answer.throw) throw new Error(answer.throw);
+            if (answer.forward) return weft.request(answer.forward, typed(type, value));
             return read(answer.value);
         }, { direct, share, version, concurrency }));
     },
@@ -135,8 +137,9 @@ const steps = {
     async request_matching({ weft }, { filter, path, value }) {
         const { sent, parts } = await weft.requestMatching(filter, path, read(value));
         return {
-            sent, parts: parts.map(({ session, outcome, value }) => ({
-                session, ...(outcome === 'OK' ? { value: write(value) } : { error: outcome }),
+            sent, parts: parts.map(({ session, outcome, value, appCode }) => ({
+                session, app_code: appCode,
+                ...(outcome === 'OK' ? { value: write(value) } : { error: outcome }),
             })),
         };
     },

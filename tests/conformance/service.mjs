@@ -5,10 +5,8 @@ import { connect, typed } from '../../web/client/weft.js';
 
 const WORK_MS = 300, PATIENT = { timeout: 120000 }, ONE = typed('int64', 1);
 const { SERVICE_NAME: name, SERVICE_USER: principal, SERVICE_RETRY: retry } = process.env;
-const { WebSocket } = globalThis.WebSocket ? globalThis
-    : await import('/usr/share/nodejs/ws/wrapper.mjs');
 const weft = await connect(process.argv[2].split(','),
-    { WebSocket, principal, name, expiry: name && 60000, retry: !!retry, wait: true });
+    { principal, name, expiry: name && 60000, retry: !!retry, wait: true });
 const outcome = call => call.then(() => 'OK', error => error.code);
 const topics = new Map(), stops = new Map(), held = [];
 let deadLetters = 0;

@@ -18,6 +18,7 @@ HERE = pathlib.Path(__file__).resolve().parent / "javascript"
 JUDGED = ["web", "tests/web", "tests/live", "tests/conformance", "examples", "bench/peers/drivers"]
 FOR_NODE = ["web/make_openapi.mjs", "examples/hooks/ship.mjs", "examples/hooks/shop.mjs",
             "bench/peers/drivers/driver.mjs"]
+TYPES = ["tests/web/types.ts", "tests/web/types.paths.ts"]
 SKIPPED = 77
 
 
@@ -44,7 +45,9 @@ def main():
         [programs / "tsc", "--allowJs", "--checkJs", "--strict", "--noEmit", "--target", "es2022",
          "--module", "nodenext", "--skipLibCheck", *bridge],
         [programs / "tsc", "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext",
-         "tests/web/types.ts"],
+         *TYPES],
+        [programs / "tsc", "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext",
+         "--exactOptionalPropertyTypes", *TYPES],
         [programs / "tsc", "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext",
          "--jsx", "react-jsx", tools / "types.tsx", *chat],
         [programs / "tsc", "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext",

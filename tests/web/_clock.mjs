@@ -50,8 +50,7 @@ globalThis.setImmediate = callback => {
     });
 };
 Date.now = () => START_MS + now;
-// In Node.js 18, performance.now cannot be assigned.
-Object.defineProperty(performance, 'now', { value: () => now, configurable: true });
+performance.now = () => now;
 // The client's random pauses are seeded too (Lehmer's generator), so every run is the same.
 let seed = 20011;
 Math.random = () => (seed = seed * 48271 % 2147483647) / 2147483647;

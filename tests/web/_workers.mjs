@@ -30,7 +30,7 @@ export async function start(context, options, { window, answer } = {}) {
         send.call(this, frame);
         if (mesh.messages.at(-1).kind === 'PING') mesh.sayTo(this, { kind: 'PONG' });
     };
-    const client = await mesh.connect({ inOrder: true, window }, URLS);
+    const client = await mesh.connect({ inOrder: true, window, exposeErrors: true }, URLS);
     context.after(() => client.close());
     const [stop, { fields }] = await Promise.all(
         [client.handle('a', answer ?? worker.answer, options), mesh.done('REGISTER')]);

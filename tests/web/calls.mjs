@@ -231,7 +231,7 @@ test('a signal may be null, for none', async () => {
 test('an answer that can not be sent is an error of its handler', async () => {
     const mesh = new FakeMesh();
     mesh.welcome.message_bytes_max = 1000;
-    const client = await mesh.connect(), fields = { path: 'a', type: 2 };
+    const client = await mesh.connect({ exposeErrors: true }), fields = { path: 'a', type: 2 };
     const handling = client.handle('a', value => {
         if (value === 'large') return 'x'.repeat(2000);
         throw new Error('a\0b');

@@ -9,7 +9,7 @@ const PAIRS = [['trace', '7'], ['tag', 'é'], ['tag', '']], BYTES = writeHeaders
 const REJECTED = 1, HANDLER_ERROR = 2;
 
 async function start(context) {
-    const mesh = new FakeMesh(), client = await mesh.connect();
+    const mesh = new FakeMesh(), client = await mesh.connect({ exposeErrors: true });
     context.after(() => client.close());
     return { mesh, client };
 }

@@ -48,3 +48,11 @@ test('repeated timeouts lengthen the next ones, for five minutes', async context
     }
     assert.equal(await patience(), 9);
 });
+
+test('the option silence replaces the idle time, also with a single address', async context => {
+    for (const [silence, seconds] of [['2s', 5], [60000, 92]]) {
+        const { patience } = await open(context, { urls: ['ws://a'], options: { silence } });
+        for (let round = 0; round < 3; round++) assert.equal(await patience(), seconds);
+    }
+    await assert.rejects(open(context, { options: { silence: 'long' } }), /silence takes/);
+});

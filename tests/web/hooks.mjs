@@ -73,8 +73,8 @@ test('mistakes in a hook fail the call', async context => {
         assert.deepEqual(await mesh.all('REQUEST'), []);
     }
     let calls = 0;
-    const { mesh } = await start(context, { aroundHandler: (_, next) => next().then(next) },
-        () => ++calls);
+    const { mesh } = await start(context,
+        { aroundHandler: (_, next) => next().then(next), exposeErrors: true }, () => ++calls);
     mesh.say(request(1));
     assert.match((await mesh.heard('RESPONSE')).fields.message, /next\(\) once/);
     assert.equal(calls, 1);

@@ -246,10 +246,7 @@ test('a silent node is given up before a write times out', async context => {
     let ahead = 5600;
     for (const clock of [Date, performance]) {
         const { now } = clock;
-        // In Node.js 18, performance.now cannot be assigned.
-        const replace = value => Object.defineProperty(clock, 'now', { value, configurable: true });
-        replace(() => now.call(clock) + ahead);
-        context.after(() => replace(now));
+        context.mock.method(clock, 'now', () => now.call(clock) + ahead);
     }
     await mesh.heard('PING');
     mesh.welcome = { ...mesh.welcome, epoch: 1 };

@@ -280,7 +280,7 @@ test('a handler answers, refuses and fails; packs too', async () => {
     const answers = [await mesh.heard('RESPONSE'), await mesh.heard('RESPONSE'),
         await mesh.heard('RESPONSE')];
     assert.deepEqual(answers.map(({ fields }) => [fields.outcome, fields.message]),
-        [[0, undefined], [1, 'out of stock'], [2, 'no database']]);
+        [[0, undefined], [1, 'out of stock'], [2, 'the handler failed; see its log']]);
     assert.deepEqual(answers[0].body, text('orders/new tea'));
     const pack = Uint8Array.of(1, 0, 0, 0, 0x61, 1, 0, 0, 0, 0x62);
     const fields = { path: 'orders', type: 2 };

@@ -102,6 +102,8 @@ export class Client {
     /** @type {Shutdown | undefined} */ #shutdown;
     /** Each removes a listener from a program's signal. @type {Set<() => void>} */
     #signals = new Set();
+    /** Resolves when the session ends, with the error unless the program has ended it.
+     *  @type {PromiseWithResolvers<WeftError | undefined>} */ #ended = Promise.withResolvers();
     #waitingStreams = 0;
     #wasOpen = false;
     #isRenewing = false;
@@ -148,6 +150,7 @@ export class Client {
             },
             closed: error => {
                 page.abort();
+                this.#noteEnd(error);
                 this.#shutdown?.end();
                 this.#jobs.closed();
                 for (const release of this.#signals) release();
@@ -161,6 +164,7 @@ export class Client {
         });
         this.#jobs = new Jobs(wire, this.#session.backlog);
         this.#handlers = new Handlers(wire, this.#jobs, options.aroundHandler);
+        this.#handlers.exposesErrors = options.exposeErrors === true;
         this.#requests = new Requests(wire, this.#calls, this.#session, options.aroundRequest);
         this.#logins = new Logins(wire, this.#handlers, this.#jobs);
         followPage(this.#session, rooms, page.signal);
@@ -420,6 +424,16 @@ export class Client {
         return this.#session.close(this.#session.isDurable, this.#inbox.acks);
     }
 
+    async serveForever() {
+        const error = await this.#ended.promise;
+        if (error) throw error;
+        await this[Symbol.asyncDispose]();
+    }
+
+    async [Symbol.asyncDispose]() {
+        await (this.#shutdown?.wait(Infinity) ?? this.detach());
+    }
+
     /** Waits until the first session is open. @param {number} ms */
     opened(ms) {
         return new Promise((resolve, reject) => {
@@ -439,6 +453,16 @@ export class Client {
     }
 
     // ---- the session's side ----
+
+    /** Logs an end that the program has not asked for, unless connect() reports it.
+     *  @param {WeftError} error */
+    #noteEnd(error) {
+        const isOwn = error.reason === 'closed_by_client';
+        if (!isOwn && this.#wasOpen)
+            console.error('weft: the session is closed, and the client will not reconnect (%s): %s',
+                error.reason ?? error.code, error.message);
+        this.#ended.resolve(isOwn ? undefined : error);
+    }
 
     /** The login ends soon. If it can't be renewed now, the node asks again. */
     async #renewLogin() {

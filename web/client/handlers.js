@@ -1,7 +1,8 @@
 // handlers.js - which function answers a request. Registers them again at each new node.
 import { readPack } from './codec.js';
 import { bindContext } from './context.js';
-import { mistake, WeftError } from './errors.js';
+import { mistake, ProgramError, WeftError } from './errors.js';
+import { failureFields, logFailure } from './failures.js';
 import { checkList, readRequestHeaders, requestPairs, writeRequestHeaders } from './headers.js';
 import { hint } from './hints.js';
 import { around } from './hooks.js';
@@ -15,7 +16,7 @@ import { trimmed } from './updates.js';
 import { fromWire, isStream, toWire, typeName } from './values.js';
 
 const PATH_HANDLER = 1, DIRECT_HANDLER = 4;
-const OK = 0, REJECTED = 1, HANDLER_ERROR = 2, MOVED = 96, MESSAGE_CHARACTERS = 300;
+const OK = 0, HANDLER_ERROR = 2, MOVED = 96;
 const NO_VALUE = { type: 0, body: undefined };
 // Pauses before a withdrawn handler is registered again. Jitter adds up to a quarter.
 const RETRY_MS = 1000, RETRY_MAX_MS = 4000;
@@ -34,16 +35,8 @@ const RETRY_MS = 1000, RETRY_MAX_MS = 4000;
  *     the node may have accepted that.
  */
 
-/** Returns the response fields for a handler that has thrown. @param {unknown} error */
-function failure(error) {
-    const { code, message = String(error) } = /** @type {any} */ (error ?? {});
-    const outcome = code === 'REJECTED' ? REJECTED : HANDLER_ERROR;
-    const text = String(message).replaceAll('\0', ' ').slice(0, MESSAGE_CHARACTERS);
-    return { outcome, message: text };
-}
-
 /** @param {string} path */
-const streamNotTaken = path => new WeftError('HANDLER_ERROR', 'the handler of '
+const streamNotTaken = path => new ProgramError('HANDLER_ERROR', 'the handler of '
     + `${path.slice(0, 200)} streams its response; call it with stream() instead of request()`);
 const streamCancelled = () => new WeftError('CANCELLED', 'the stream was cancelled');
 
@@ -77,11 +70,27 @@ class Request {
         return this.#asParent;
     }
 
+    get timeout() {
+        return Math.max(Math.floor(this.#asParent.deadline - performance.now()), 0);
+    }
+
+    /** Programs may keep their own data under this name, and under the next two. */
+    set timeout(value) {
+        Object.defineProperty(this, 'timeout', { value, writable: true, enumerable: true });
+    }
+
+    get deadline() {
+        return Date.now() + Math.floor(this.#asParent.deadline - performance.now());
+    }
+
+    set deadline(value) {
+        Object.defineProperty(this, 'deadline', { value, writable: true, enumerable: true });
+    }
+
     get headers() {
         return this.#headers ??= readRequestHeaders(this.#fields.headers);
     }
 
-    /** Programs may keep their own data under this name. */
     set headers(headers) {
         this.#headers = headers;
     }
@@ -159,7 +168,7 @@ class RequestTask {
         const { handler } = this;
         this.parent.deadline = this.job?.deadline ?? Infinity;
         if (handler) return handler.answer(this);
-        throw new WeftError('REJECTED', 'this client has no handler for the path any more');
+        throw new ProgramError('REJECTED', 'this client has no handler for the path any more');
     }
 
     /** Calls the handler, and sends its pieces if it returns a stream. @param {Answer} answer */
@@ -215,14 +224,21 @@ class RequestTask {
 
     /** @param {unknown} error */
     fail(error) {
-        const fields = failure(error);
-        if (this.#sender?.offset) fields.outcome = HANDLER_ERROR; // REJECTED means "not executed"
+        const fields = failureFields(error, this.handlers.exposesErrors);
+        this.log(error);
+        if (this.#sender?.offset) // REJECTED means "not executed"
+            Object.assign(fields, { outcome: HANDLER_ERROR, is_overloaded: false });
         try {
             this.#reply({ ...fields, headers: Request.writeHeaders(this.request) });
         } catch (cause) {
             hint(`an error is sent without headers: ${/** @type {Error} */ (cause).message}`);
             this.#reply(fields);
         }
+    }
+
+    /** @param {unknown} error */
+    log(error) {
+        logFailure(error, this.fields.path, this.job?.state === 'cancelled');
     }
 
     decline() {
@@ -255,6 +271,7 @@ export class Handlers {
     /** They serve what is in transit, until the node has confirmed their end.
      *  @type {Map<string, Handler>} */ #stopping = new Map();
     /** UNREGISTER calls in progress. @type {Set<Promise<unknown>>} */ #ends = new Set();
+    exposesErrors = false;
     #isShuttingDown = false;
     #wire;
     #jobs;

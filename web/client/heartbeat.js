@@ -13,11 +13,13 @@ const ASLEEP_MS = 4000;
 const LARGE_BYTES = 16 * 1024; // as in the node
 const BYTES_PER_IDLE_MS = 12; // with the PING's time, an announced frame may arrive at 64 kbit/s
 const RECENT_MS = 300000;
+const ANNOUNCED_S_MAX = 65535; // as HELLO's ping_interval_s
 
 export const isService = !!(/** @type {any} */ (globalThis).process?.versions?.node);
 
 /** Chooses the idle time for the connections of one session. */
 export class IdlePolicy {
+    fixedMs = 0; // the option `silence`; 0: this class chooses
     /** When the last four timeouts occurred. @type {number[]} */ #times = [];
     #hasOthers;
     #limitMs;
@@ -37,11 +39,13 @@ export class IdlePolicy {
 
     /** The idle time that the client announces for its will, in seconds. A page can be hidden. */
     get announcedS() {
+        if (this.fixedMs) return Math.min(Math.ceil(this.fixedMs / 1000), ANNOUNCED_S_MAX);
         return (isService && this.#hasOthers() ? SHORT_IDLE_MS : LONG_IDLE_MS) / 1000;
     }
 
     /** @param {boolean} isUploading a proxy that buffers whole messages would hide its progress */
     idleMs(isUploading) {
+        if (this.fixedMs) return this.fixedMs;
         const isVisible = globalThis.document?.visibilityState === 'visible';
         const isShort = isService || (isVisible && !isUploading);
         const recent = this.#times.filter(at => Date.now() - at < RECENT_MS).length;
@@ -94,7 +98,7 @@ export class Heartbeat {
         let idleMs = this.#policy.idleMs(confirmed < sent);
         this.#tickedAt = now;
         if (isDownloading && !bytesRead) {
-            idleMs = Math.max(LONG_IDLE_MS, this.#announcedBytes / BYTES_PER_IDLE_MS);
+            idleMs = Math.max(idleMs, LONG_IDLE_MS, this.#announcedBytes / BYTES_PER_IDLE_MS);
         } else if (isDownloading && bytesRead !== this.#bytesRead) {
             this.receivedAt = now;
             this.#pingedAt = 0;

@@ -5,7 +5,8 @@ const HINTS_MAX = 100; // a program may make selectors of what its users type
 
 const OPTIONS = new Set(['principal', 'credentials', 'properties', 'reconnect', 'inOrder',
     'connectTimeout', 'wait', 'retry', 'timeout', 'signal', 'WebSocket', 'name', 'fresh', 'expiry',
-    'will', 'deltas', 'window', 'debug', 'onFailure', 'aroundRequest', 'aroundHandler']);
+    'will', 'deltas', 'window', 'debug', 'onFailure', 'aroundRequest', 'aroundHandler',
+    'exposeErrors', 'silence']);
 const OTHER_OPTIONS = /** @type {Record<string, string>} */ ({
     user: 'principal', username: 'principal', password: 'credentials', token: 'credentials',
 });

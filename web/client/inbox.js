@@ -25,7 +25,7 @@ import { Feed } from './feed.js';
 import { hint } from './hints.js';
 import { Overlap } from './overlap.js';
 import { Places } from './places.js';
-import { restore, sleep, STANDING_MS } from './standing.js';
+import { disposable, restore, sleep, STANDING_MS } from './standing.js';
 import { selectorPattern } from './subscriptions.js';
 import { emittedUpdateOf, NOT_TAKEN, trimmed, updateOf } from './updates.js';
 
@@ -174,7 +174,7 @@ export class Inbox {
         }
         consumer.isReady = entry.mayExist = true;
         release = this.#wire.onAbort(signal, abort);
-        return () => end(isLoop && this.#session.isDurable);
+        return disposable(() => end(isLoop && this.#session.isDurable));
     }
 
     /** Passes on what an entry has kept while it was stale. @param {Entry} entry */

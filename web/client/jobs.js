@@ -36,6 +36,7 @@ const microseconds = ms => Math.min(Math.round(ms * 1000), 2 ** 32 - 1);
  * @property {(leftMs: number) => unknown} call calls the handler
  * @property {(result: any) => void} respond
  * @property {(error: unknown) => void} fail responds for a handler that has thrown
+ * @property {(error: unknown) => void} [log] replaces `fail` if no response can be sent
  * @property {() => void} decline responds for a job that will never start
  * @property {() => void} [abort] notifies the handler of a cancellation
  * @property {(consumed: number) => void} [acknowledge] takes STREAM_ACK
@@ -273,7 +274,8 @@ export class Jobs {
         task.parent?.close();
         if (performance.now() - this.#arrivedAt > STALL_MS) this.#backlog.endSlice();
         try {
-            if (job.requests !== job.connection.requests) return; // cancelled with its node
+            if (job.requests !== job.connection.requests) // cancelled with its node
+                return void (hasFailed && task.log?.(outcome));
             if (hasFailed) task.fail(outcome);
             else task.respond(outcome);
         } catch (error) {

@@ -117,8 +117,10 @@ export class Logins {
     decide(message, connection) {
         const { correlation, fields, body } = message;
         const choose = () => this.#handlers.find(TO_LOGIN, fields.name); // it may have stopped
+        const log = (/** @type {unknown} */ error) =>
+            console.error(`weft: the login handler "${fields.name}" failed:`, error);
         this.#jobs.add(connection, `login ${correlation}`, fields.timeout_ms, {
-            handler: choose(), choose, body, isLogin: true,
+            handler: choose(), choose, body, isLogin: true, log,
             call(leftMs) {
                 return this.handler ? this.handler.answer(new Login(fields, body, leftMs))
                     : temporaryDenial(RETRY_LATER);
@@ -126,7 +128,7 @@ export class Logins {
             decline: () => this.#respond(message, connection, temporaryDenial(RETRY_LATER)),
             respond: decision => this.#respond(message, connection, decision),
             fail: error => {
-                console.error(`weft: the login handler "${fields.name}" failed:`, error);
+                log(error);
                 this.#respond(message, connection, temporaryDenial(RETRY_FAILED));
             },
         });

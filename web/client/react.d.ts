@@ -1,14 +1,17 @@
 // react.d.ts - hooks for React. Each begins when its component appears, and ends with it.
-import type { Client, JsonInput, Options, State, SubscribeOptions, Update, User,
-    WeftError } from './weft.js';
+import type { Client, JsonInput, Options, PathMap, Selector, State, SubscribeOptions, TopicPath,
+    TypedClient, Update, User, ValueOf, WeftError } from './weft.js';
+
+type AnyClient = Pick<Client, 'on' | 'state' | 'room' | 'control'>; // with or without a map
 
 /** Connects while it is mounted, and provides the client to the hooks below it. It reconnects when
  *  `urls` or an option other than a function changes. With `client`, it provides that one instead,
  *  and never closes it. */
 export function WeftProvider(props: ProviderProps): any;
 export type ProviderProps = { children?: unknown } & (
-    | { urls?: string | string[]; options?: Omit<Options, 'signal'>; client?: never }
-    | { client: Client | null | undefined; urls?: never; options?: never });
+    | { urls?: string | string[] | undefined; options?: Omit<Options, 'signal'> | undefined;
+        client?: never }
+    | { client: AnyClient | null | undefined; urls?: never; options?: never });
 
 /** Returns the provider's client; undefined until it has connected. */
 export function useWeft(): Client | undefined;
@@ -47,9 +50,9 @@ export function useEmitted<T = any>(selector: string, options?: EmittedOptions<T
 export interface EmittedOptions<T = any>
     extends Pick<SubscribeOptions, 'delivery' | 'skipOwn' | 'replay'> {
     /** Receives every message, whereas a render may skip some. */
-    onMessage?: (value: T, update: Update) => unknown;
+    onMessage?: ((value: T, update: Update) => unknown) | undefined;
     /** Beyond this many paths, those that appeared first are dropped. Default: 1000. */
-    max?: number;
+    max?: number | undefined;
 }
 export type EmittedState<T> = ({ status: 'ready'; error?: undefined } | Pending)
     & { latest: ReadonlyMap<string, Omit<Update, 'value'> & { value: T }> };
@@ -65,11 +68,12 @@ export interface MessagesOptions<T = any> {
     /** Reads from your backend where the message history ends. Return the last `limit` messages
      *  that precede `before`, the oldest first; fewer means that there are no more. Each `id` must
      *  be the version from publish() as a string (toJSON), so that amendments find it. */
-    fetchOlder?: (page: OlderPage<T>) => StoredMessage<T>[] | Promise<StoredMessage<T>[]>;
+    fetchOlder?:
+        ((page: OlderPage<T>) => StoredMessage<T>[] | Promise<StoredMessage<T>[]>) | undefined;
     /** How many history entries are loaded at first and by each loadOlder(); 50. */
-    pageSize?: number;
+    pageSize?: number | undefined;
     /** Beyond this many messages, plus those from loadOlder(), the oldest are dropped; 1000. */
-    max?: number;
+    max?: number | undefined;
 }
 export interface OlderPage<T = any> {
     path: string;
@@ -98,12 +102,29 @@ export type MessagesState<T> = ({ status: 'ready'; error?: undefined } | Pending
     loadOlder(): Promise<void>;
 };
 
+/** Returns the hooks that take a path, checked against a map as with `connect<Api>()`. Call it once
+ *  in a module: `export const { useWeft, useTopicState } = typedHooks<Api>()`. */
+export function typedHooks<M extends PathMap<M>>(): TypedHooks<M>;
+export interface TypedHooks<M> {
+    useWeft(): TypedClient<M> | undefined;
+    useTopicState<P extends TopicPath<M>>(path: P): TopicState<ValueOf<M, P>>;
+    useTopics<S extends string>(selector: Selector<M, S>): TopicsState<ValueOf<M, S>>;
+    useEmitted<S extends string>(selector: Selector<M, S>, options?: EmittedOptions<ValueOf<M, S>>):
+        EmittedState<ValueOf<M, S>>;
+    useMessages<P extends TopicPath<M>>(path: P, options?: MessagesOptions<ValueOf<M, P>>):
+        MessagesState<ValueOf<M, P>>;
+}
+
 // These two need no provider. An error, such as ACCESS_DENIED, is thrown for your error boundary.
 
 /** Returns the topic's value, each time it changes; undefined: there is none, or none yet. */
 export function useTopic<T = any>(weft: Client | null | undefined, path: string): T | undefined;
+export function useTopic<M, P extends TopicPath<M>>(weft: TypedClient<M> | null | undefined,
+    path: P): ValueOf<M, P> | undefined;
 
 /** Returns who is in the room. With `data` this user is in it, too, and others see it. Components
  *  share the user's place in a room: the newest `data` counts, and the last to unmount leaves. */
-export function useRoom(weft: Client | null | undefined, path: string, data?: JsonInput):
+export function useRoom(weft: AnyClient | null | undefined, path: string, data?: JsonInput):
     { users: User[]; count: number };
+
+export {}; // AnyClient is private

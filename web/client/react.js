@@ -202,3 +202,8 @@ export function useRoom(weft, path, data) {
     return useValue(weft, path, (client, sink) =>
         watchRoom(client, path, clearedAtEnd(client, sink))) ?? NOBODY;
 }
+
+/** The hooks differ only in their types. @returns {any} */
+export function typedHooks() {
+    return { useWeft, useTopicState, useTopics, useEmitted, useMessages };
+}

@@ -2,7 +2,7 @@
 // amendments. The subscription begins before the first page is read, so nothing falls in between.
 // Where the history ends, pages come from the application's backend. Those messages have no
 // `version`; they precede all others, in the backend's order.
-import { mistake, WeftError } from './errors.js';
+import { mistake, ProgramError, WeftError } from './errors.js';
 import { isNewer } from './places.js';
 import { errorOfGone, isDenial, watchAccess, watchEnd } from './react.watchers.js';
 
@@ -111,7 +111,7 @@ class MessageList {
             }
         } catch (cause) {
             if (this.#changes !== changes) return;
-            this.#olderError = cause instanceof WeftError ? cause
+            this.#olderError = cause instanceof ProgramError ? cause
                 : new WeftError('HANDLER_ERROR', `fetchOlder failed: ${cause}`, { cause });
             if (!this.#isLoaded || (this.#before && isDenial(this.#olderError))) fail(cause);
         }

@@ -5,7 +5,8 @@ import { checkSignal } from './calls.js';
 import { ID_ZERO } from './codec.js';
 import { bindContext } from './context.js';
 import { milliseconds, pause } from './durations.js';
-import { errorName, mistake, readUnreached, WeftError } from './errors.js';
+import { errorName, mistake, ProgramError, readUnreached, throwFromCall,
+    WeftError } from './errors.js';
 import { checkList, readRequestHeaders, requestPairs, writeRequestHeaders } from './headers.js';
 import { around } from './hooks.js';
 import { parentOf } from './nested.js';
@@ -129,6 +130,7 @@ export class Requests {
                 session: fields.session, outcome: errorName(fields.outcome),
                 value: isOk ? fromWire(fields.type, body) : undefined,
                 message: fields.message ?? '', ...(fields.name && { name: fields.name }),
+                ...(fields.app_code && { appCode: fields.app_code }),
                 ...(fields.principal && { principal: fields.principal }),
                 ...(fields.headers && { headers: readRequestHeaders(fields.headers) }),
             };
@@ -138,7 +140,7 @@ export class Requests {
         const request = { path, value, filter, part };
         const { fields } = await this.#intercept(request, options,
             own => this.#send(request, { ...own, wait: 0 })).catch(error => {
-            throw error instanceof WeftError ? Object.assign(error, { parts }) : error;
+            throw error instanceof ProgramError ? Object.assign(error, { parts }) : error;
         });
         return {
             sent: fields.sent ?? 0, answered: fields.answered ?? 0, parts, ...readUnreached(fields),
@@ -152,7 +154,8 @@ export class Requests {
         if (!this.#hook) return send(options);
         const call = new OutgoingRequest(request, options.headers);
         return around('aroundRequest', this.#hook, call,
-            () => send({ ...options, headers: checkList(call.headers, 'headers') }));
+            () => send({ ...options, headers: checkList(call.headers, 'headers') }))
+            .catch(throwFromCall);
     }
 
     /** Sends a request, which is cancelled with its parent, if it has one.

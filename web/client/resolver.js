@@ -49,9 +49,8 @@ export async function resolve(Socket, url) {
     const canChoose = platform.process?.versions?.node
         && (isPackage(Socket) || isDirect(Socket));
     if (!canChoose || /^\[|^[\d.]+$/.test(hostname)) return [''];
-    const name = 'node:dns/promises'; // hidden from bundlers for browsers
     try {
-        const { lookup } = await import(/* webpackIgnore: true */ /* @vite-ignore */ name);
+        const { lookup } = platform.process.getBuiltinModule('node:dns/promises');
         /** @type {{ address: string }[]} */
         const found = await lookup(hostname, { all: true });
         return found.length > 1 ? [...new Set(found.map(({ address }) => address))] : [''];

@@ -18,7 +18,7 @@ import { encodeMessage, writeGroups } from './codec.js';
 import { Connection } from './connection.js';
 import { INBOX_WINDOW, readWindow } from './credit.js';
 import { milliseconds, waitWhile } from './durations.js';
-import { errorName, mistake, WeftError } from './errors.js';
+import { errorName, mistake, ProgramError, WeftError } from './errors.js';
 import { IdlePolicy, isService } from './heartbeat.js';
 import { hint } from './hints.js';
 import { namedFields } from './named.js';
@@ -122,6 +122,7 @@ export class Session {
         this.#reconnectMs = Math.min(RECONNECT_MAX_MS,
             Math.ceil(milliseconds(options.reconnect ?? RECONNECT_MS, 'reconnect')));
         this.#named = namedFields(options);
+        this.#idlePolicy.fixedMs = milliseconds(options.silence ?? 0, 'silence');
         this.#owner = owner;
         this.#window = readWindow(options.window);
         this.here = new Connection(owner.isWaiting, this.#window);
@@ -709,7 +710,7 @@ export class Session {
  *  is only logged, because overload or a lost node must not end a Node.js process.
  *  @param {unknown} error */
 export function reportError(error) {
-    if (error instanceof WeftError) {
+    if (error instanceof ProgramError) {
         console.error('weft: a callback failed:', error);
         return;
     }

@@ -30,7 +30,12 @@ export async function stand(wire, { begin, forget, end }, options = {}) {
         throw error;
     }
     release = wire.onAbort(options.signal, abort);
-    return stop;
+    return disposable(stop);
+}
+
+/** Lets `await using` call a function that ends something. @param {() => Promise<void>} stop */
+export function disposable(stop) {
+    return Object.assign(stop, { [Symbol.asyncDispose]: stop });
 }
 
 // A restoration that fails with one of these is retried, with exponential backoff.

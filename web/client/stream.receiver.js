@@ -51,10 +51,10 @@ function countPieces(body) {
 
 /** Returns the error of a stream that had begun. @param {WeftError} error @param {number} pieces */
 function incomplete(error, pieces) {
-    const { code, message, name, reason, headers, cause } = /** @type {any} */ (error);
+    const { code, message, name, reason, headers, cause, appCode } = /** @type {any} */ (error);
     const text = `the stream is incomplete after ${pieces} pieces: ${message}`;
     return Object.assign(new WeftError(code, text, { mayHaveRun: true, reason, cause }),
-        { name, incomplete: true }, headers && { headers });
+        { name, appCode, incomplete: true }, headers && { headers });
 }
 
 /** The error for messages that a resumed session has not received. */
@@ -115,6 +115,10 @@ export class ResponseStream {
         this.#controller.abort();
         this.#serveReaders();
         return { done: true, value: undefined };
+    }
+
+    async [Symbol.asyncDispose]() {
+        await this.return();
     }
 
     async #run() {

@@ -1,10 +1,14 @@
 // weft.d.ts - the public API of the JavaScript client.
+/// <reference lib="esnext.disposable" />
+import type { Control, GrantValue } from './weft.control.js';
+import type { PathMap, TypedClient } from './weft.paths.js';
 import type {
     Answer, CallResult, HandleLoginsOptions, HandleOptions, Hooks, Matched, Part, RequestHeader,
     RequestMatchingOptions, RequestOptions, ResponseStream, StreamOptions,
 } from './weft.requests.js';
-import type { TraceOptions, TraceResult, TraceRow } from './weft.tracing.js';
 
+export * from './weft.control.js';
+export * from './weft.paths.js';
 export * from './weft.requests.js';
 export * from './weft.tracing.js';
 
@@ -18,31 +22,33 @@ export interface JsonObject {
     readonly [Symbol.toStringTag]?: never;
 }
 /** An object of type P whose fields all have type T. Unlike `Record` it accepts interfaces. */
-export type FieldsOf<P, T> = object & { [K in keyof P]: T };
+export type FieldsOf<P, T> = object & { [K in keyof P]: T | undefined };
 /** Strings, bigints (int64) and bytes (binary) have their own wire types; anything else is JSON. */
 export type Value = JsonInput | bigint | Bytes | Typed;
 export type Bytes = ArrayBuffer | ArrayBufferView;
 export type Type = 'json' | 'string' | 'binary' | 'int64' | 'double';
-export interface Typed {
+export interface Typed<T = any> {
     type: Type;
-    value: any;
+    value: T;
 }
 /** Overrides a value's wire type, as in typed('double', 4.2). */
-export function typed(type: Type, value: any): Typed;
+export function typed<T = any>(type: Type, value: NoInfer<T>): Typed<T>;
 export type SessionId = string;
 /** Ends a handler, subscription or listener. Resolves when the node has confirmed it; a handler
  *  serves the requests that have arrived until then. */
 export type Stop = () => Promise<void>;
+/** A Stop that `await using` calls at the end of its block. */
+export type Registration = Stop & AsyncDisposable;
 /** Milliseconds, or a string such as '500ms', '5s', '2m', '1h' or '1d'. */
 export type Duration = number | string;
 
 /** Options of every call. Calls that delete or overwrite something reject unknown options. */
 export interface CallOptions {
     /** The call rejects with TIMEOUT after this time. */
-    timeout?: Duration;
+    timeout?: Duration | undefined;
     /** Aborting rejects the call immediately, with the code CANCELLED and the name of the signal's
      *  reason (`AbortError`). It also ends an established handler, subscription or listener. */
-    signal?: AbortSignal;
+    signal?: AbortSignal | undefined;
 }
 
 /** Opens a session at one of the URLs, and reconnects automatically from then on. Without URLs, it
@@ -50,75 +56,88 @@ export interface CallOptions {
  *  timeout, or if a node refuses the session permanently. */
 export function connect<P extends FieldsOf<P, string> = Record<string, string>>(
     urls?: string | string[] | Options<P>, options?: Options<P>): Promise<Client>;
+/** With a PathMap as its type argument, the compiler checks the client's paths and values. */
+export function connect<M extends PathMap<M>, P extends FieldsOf<P, string> = Properties>(
+    urls?: string | string[] | Options<P>, options?: Options<P>): Promise<TypedClient<M>>;
 export function connect(urls?: string | string[] | Options, options?: Options): Promise<Client>;
+/** Those that are undefined are left out. */
+export type Properties = Record<string, string | undefined>;
 
 /** Aborting `signal` at any time calls `detach()`. `timeout` is an alias of `connectTimeout`. */
-export interface Options<P = Record<string, string>> extends CallOptions, Hooks {
-    principal?: string;
+export interface Options<P = Properties> extends CallOptions, Hooks {
+    principal?: string | undefined;
     /** A password or token, or a function that returns a fresh one. The function is called before
      *  each connection and before the login expires, and is retried if it throws or takes over 10
      *  s. If a reconnect is denied, it is called three more times, over 13 s, before the client
      *  closes. */
-    credentials?: string | Uint8Array | (() => Secret | Promise<Secret>);
+    credentials?: string | Uint8Array | (() => Secret | Promise<Secret>) | undefined;
     /** Alias of `principal`. */
-    user?: string;
-    username?: string;
+    user?: string | undefined;
+    username?: string | undefined;
     /** Alias of `credentials`. */
-    token?: Options['credentials'];
-    password?: Options['credentials'];
+    token?: Options['credentials'] | undefined;
+    password?: Options['credentials'] | undefined;
     /** Session properties, which filters can match. */
-    properties?: P;
+    properties?: P | undefined;
     /** How long the session can be resumed after a lost connection. Default: 60 s. */
-    reconnect?: Duration;
+    reconnect?: Duration | undefined;
+    /** The node is pinged after this idle time, and the connection is dropped after half as long
+     *  again, rounded up to seconds. Default: 5 s, or 30 s if no other node is known or the page is
+     *  hidden; longer after repeated timeouts. */
+    silence?: Duration | undefined;
     /** Tries the URLs in order. By default the first one is random, to spread the load. */
-    inOrder?: boolean;
+    inOrder?: boolean | undefined;
     /** Time limit of connect(). Default: 10 s. */
-    connectTimeout?: Duration;
+    connectTimeout?: Duration | undefined;
     /** Keeps trying until a node is reachable, instead of timing out. */
-    wait?: boolean;
+    wait?: boolean | undefined;
     /** Resends `set`, `append`, `publish`, `erase` and `replace` after a lost connection or node,
      *  in order, until the call's timeout. Each is executed at most once. It also resends `emit`
      *  at level 1, which may then be delivered twice, and at level 2 while the node has the
      *  message's key: on the same node, or in a durable session.
      *  The client leaves a node that lacks `writes.min_members` once another one accepts it.
      *  Subscriptions, registrations and reads that such a node refuses are repeated too. */
-    retry?: boolean;
+    retry?: boolean | undefined;
     /** Names the session. It replaces the principal's session of that name on any node, whose
      *  client closes with the reason `replaced`. */
-    name?: string;
+    name?: string | undefined;
     /** With `name`: how long the session outlives its connection, rounded up to seconds. Above 0
      *  it is durable: it keeps its subscriptions with `emitted`, and queues their messages of
      *  levels 1 and 2. */
-    expiry?: Duration;
+    expiry?: Duration | undefined;
     /** With `name`: the first connection discards the existing session. */
-    fresh?: boolean;
+    fresh?: boolean | undefined;
     /** With `name`: a message that is emitted if the connection is lost, but not after `close` or
      *  `detach`. */
-    will?: Will;
+    will?: Will | undefined;
     /** false: the node sends large values whole, and the client keeps no copy of them. */
-    deltas?: boolean;
+    deltas?: boolean | undefined;
     /** Flow control: how many messages the node may send ahead of the callbacks. Default: 1,024. */
-    window?: number;
+    window?: number | undefined;
     /** Receives each failed connection attempt that the client retries. If the credentials function
      *  threw, `cause` is that error. */
-    onFailure?: (failure: WeftError) => void;
+    onFailure?: ((failure: WeftError) => void) | undefined;
     /** Logs a hint if subscribe(), fetch() or history() finds nothing because the path holds
      *  another kind of data. It takes extra calls and subscriptions. Default: whether NODE_ENV is
      *  'development'. */
-    debug?: boolean;
+    debug?: boolean | undefined;
+    /** Sends the text of a handler's unexpected exception to its caller, for development. By
+     *  default it is only logged, because it can contain queries, file names or secrets. */
+    exposeErrors?: boolean | undefined;
     /** A custom WebSocket implementation, for example one that sends cookies. */
-    WebSocket?: typeof WebSocket;
+    WebSocket?: typeof WebSocket | undefined;
 }
 export interface Will extends Omit<EmitOptions, keyof CallOptions> {
     path: string;
     /** At most 32 KiB. */
-    value?: Value;
+    value?: Value | undefined;
     /** Delays the will by this time, or until the session ends. Reconnecting cancels it. */
-    delay?: Duration;
+    delay?: Duration | undefined;
 }
 export type Secret = string | Uint8Array | undefined;
 
-export interface Client {
+/** `await using` calls `detach`, or waits for a `shutdown` that has begun. */
+export interface Client extends AsyncDisposable {
     readonly id: SessionId;
     /** The name of the node that hosts the session. */
     readonly node: string;
@@ -160,21 +179,21 @@ export interface Client {
         options?: RequestMatchingOptions): Promise<Matched>;
     /** Registers a request handler for a path and its descendants. Resolves with a function that
      *  unregisters it. */
-    handle(path: string, answer: Answer, options?: HandleOptions): Promise<Stop>;
+    handle(path: string, answer: Answer, options?: HandleOptions): Promise<Registration>;
 
     /** Registers an authentication handler for the step `handler:NAME` of `auth.chain`. The login
      *  is denied if `decide` returns anything but a Decision. If it throws, the login is refused
      *  temporarily, and counts toward `auth.failures_per_address`. */
     handleLogins(name: string, decide: (login: Login) => Decision | Promise<Decision>,
-        options?: HandleLoginsOptions): Promise<Stop>;
+        options?: HandleLoginsOptions): Promise<Registration>;
     /** Calls `then` for each subscription at or below the path that matches no topic. If the
      *  callback creates the topic, the subscriber receives it. If it throws, it is retried for
      *  31 s. */
     handleMissing(path: string, then: (missing: Missing) => unknown,
-        options?: CallOptions): Promise<Stop>;
+        options?: CallOptions): Promise<Registration>;
 
     /** Calls `then` with the value of each matching topic, then with each change and message. */
-    subscribe(selector: string, then: Watcher, options?: SubscribeOptions): Promise<Stop>;
+    subscribe(selector: string, then: Watcher, options?: SubscribeOptions): Promise<Registration>;
     /** Subscribes as an async iterator. Leaving the loop ends the subscription, and vice versa. */
     subscribe(selector: string, options?: SubscribeOptions): AsyncGenerator<Update, void, void>;
     /** Ends the subscriptions of a durable session that have no callback, discards their messages,
@@ -231,6 +250,9 @@ export interface Client {
     /** Like `close`, but a durable session remains. Messages whose callbacks have not finished
      *  are delivered again. */
     detach(): Promise<boolean>;
+    /** Resolves when the program has closed the client, as with `shutdown`. Rejects if the session
+     *  is closed for good in another way, so that a worker ends with an error. */
+    serveForever(): Promise<void>;
 }
 
 export type ShutdownOptions = Pick<CallOptions, 'timeout'>;
@@ -256,10 +278,27 @@ export interface Ended {
     error?: WeftError;
 }
 
+/** The names in docs/reference/errors.md. The code of a later release is ERROR_ and its number. */
+export type ErrorCode = 'REJECTED' | 'HANDLER_ERROR' | 'NO_HANDLER' | 'UNHANDLED'
+    | 'NO_SUCH_SESSION' | 'DENIED' | 'OVERLOADED' | 'HANDLER_LOST' | 'TIMEOUT' | 'CANCELLED'
+    | 'OFFLINE' | 'SESSION_CLOSED' | 'ACCESS_DENIED' | 'INVALID_ARGUMENT' | 'INVALID_FILTER'
+    | 'INVALID_PATH' | 'INVALID_MESSAGE' | 'HANDLER_CONFLICT' | 'TOPIC_EXISTS_MISMATCH'
+    | 'NO_SUCH_TOPIC' | 'UNSATISFIED_CONSTRAINT' | 'CLUSTER_ROUTING' | 'CLUSTER_REPARTITION'
+    | 'OUTCOME_UNKNOWN' | 'NOT_READY' | 'VERSION_MISMATCH' | 'NAME_IN_USE' | 'LIMIT_REACHED'
+    | 'INTERNAL' | 'WRONG_MESH' | 'MOVED' | 'LEAVING' | `ERROR_${number}`;
+
+export interface WeftErrorOptions {
+    /** With REJECTED or HANDLER_ERROR: 1 to 64 ASCII letters, digits, `_`, `.` or `-`. */
+    appCode?: string | undefined;
+    cause?: unknown;
+}
 export class WeftError extends Error {
-    constructor(code: string, message?: string, more?: { cause?: unknown });
-    /** A name from docs/reference/errors.md, for example NO_HANDLER or TIMEOUT. */
-    code: string;
+    /** A handler throws REJECTED if the request has had no effect, OVERLOADED if that is because it
+     *  is too busy, and otherwise HANDLER_ERROR. The caller receives the message. */
+    constructor(code: ErrorCode, message?: string, more?: WeftErrorOptions);
+    code: ErrorCode;
+    /** The application's own code, if the handler gave one, such as OUT_OF_STOCK. */
+    appCode: string | undefined;
     /** Whether the call may have been executed despite the error. */
     mayHaveRun: boolean;
     /** Of `stream()`: the handler had begun to send pieces, and the rest is missing. */
@@ -284,9 +323,9 @@ export class WeftError extends Error {
 
 /** Selects the session properties to return. The default is all, or none for handlers. */
 export interface KeysOptions extends CallOptions {
-    properties?: string[];
+    properties?: string[] | undefined;
     /** Alias of `properties`. */
-    keys?: string[];
+    keys?: string[] | undefined;
 }
 
 /** An authentication or reauthentication attempt at any node. */
@@ -315,16 +354,16 @@ export interface Login {
 }
 export interface Allowance<P = Record<string, string>> {
     /** Default: the principal that the client claims. */
-    principal?: string;
-    roles?: string[];
-    properties?: P;
+    principal?: string | undefined;
+    roles?: string[] | undefined;
+    properties?: P | undefined;
     /** The values that `*{claim.NAME}` matches in permissions; at most 4 KiB. Numbers must be
      *  integers. A claim that is null or undefined is left out. */
     claims?: Record<string, GrantValue | readonly GrantValue[] | ReadonlySet<GrantValue> | null
-        | undefined>;
+        | undefined> | undefined;
     /** The login's lifetime. The client must renew it in time, or its session is closed. Default:
      *  unlimited. */
-    lasts?: Duration;
+    lasts?: Duration | undefined;
 }
 /** The result of allow(), deny(), abstain() or retryLater(). */
 export interface Decision {
@@ -347,17 +386,17 @@ export type Delivery = 0 | 1 | 2;
 export type Header = [name: string, value: string | Uint8Array];
 export interface EmitOptions extends CallOptions {
     /** Pairs may repeat a name. At most 32 KiB, or 3 KiB with `retain`. */
-    headers?: Readonly<Record<string, Header[1]>> | Iterable<Readonly<Header>>;
+    headers?: Readonly<Record<string, Header[1]>> | Iterable<Readonly<Header>> | undefined;
     /** At levels 1 and 2, the call resolves when all interested nodes have the message. Default:
      *  0. */
-    delivery?: Delivery;
+    delivery?: Delivery | undefined;
     /** Also stores the value as the path's topic. Without a value, removes the topic. */
-    retain?: boolean;
+    retain?: boolean | undefined;
     /** Subscribers receive this session's authenticated principal as `principal`. */
-    withSender?: boolean;
+    withSender?: boolean | undefined;
     /** The message is discarded if undelivered after this time, and a retained value expires; 1 s
      *  to 10 years. */
-    ttl?: Duration;
+    ttl?: Duration | undefined;
 }
 
 /** A subscription callback. Returning a promise applies backpressure: the node slows down and
@@ -365,9 +404,10 @@ export interface EmitOptions extends CallOptions {
  *  completes. If it fails, it is retried after 1 s, doubling to 30 s, while later messages
  *  continue. A topic with the policy `always` gets one call at a time, and a slow callback skips to
  *  its latest value, unless the session's conflation is off. All other calls run concurrently. */
-export type Watcher = (value: any, update: Update) => unknown;
-export interface Update {
-    value?: any;
+export type Watcher<T = any> = (value: T | undefined, update: Update<T>) => unknown;
+export interface Update<T = any> {
+    /** Undefined with `gone`, `missed` and `isErased`. */
+    value?: T | undefined;
     path: string;
     /** The value's wire type. */
     type?: Type;
@@ -422,54 +462,54 @@ export interface Update {
 export interface SubscribeOptions extends CallOptions {
     /** Replays up to this many history entries per path, from 0 to 10000. It also enables
      *  recovery: after a reconnect, messages are either delivered or counted in `missed`. */
-    last?: number;
+    last?: number | undefined;
     /** After a partition, also delivers the other side's earlier messages, with `isLate`, instead
      *  of counting them in `missed`. */
-    late?: boolean;
+    late?: boolean | undefined;
     /** Also delivers erasures and replacements of messages, as updates with `amends`. */
-    amendments?: boolean;
+    amendments?: boolean | undefined;
     /** Also delivers emitted messages. It excludes the three options above, and all those below
      *  require it. A leading wildcard then does not match a leading `$`. */
-    emitted?: boolean;
+    emitted?: boolean | undefined;
     /** The highest delivery level to accept. Default: 1 in a durable session or a group, and
      *  otherwise 0. */
-    delivery?: Delivery;
+    delivery?: Delivery | undefined;
     /** Each emitted message goes to one member of the group with this name and selector. A group
      *  receives nothing else. */
-    group?: string;
+    group?: string | undefined;
     /** Omits this session's emitted messages, unless an overlapping subscription wants them. */
-    skipOwn?: boolean;
+    skipOwn?: boolean | undefined;
     /** Whether current values are delivered first; with 'if_new', only if the session did not have
      *  the subscription. Default: 'always', with which a durable session that reconnects also
      *  receives the values that have changed meanwhile. */
-    replay?: 'always' | 'if_new' | 'never';
+    replay?: 'always' | 'if_new' | 'never' | undefined;
     /** A slow callback or loop skips to the latest value that was set in a topic with the policy
      *  `always`, as it does without `emitted`. Messages are never skipped. */
-    conflate?: boolean;
+    conflate?: boolean | undefined;
     /** Only `update.ack()` acknowledges a message, at any time. A session can hold 896. */
-    manualAck?: boolean;
+    manualAck?: boolean | undefined;
     /** Passes a message of level 1 or 2 to `deadLetter` after this many failed attempts. */
-    maxAttempts?: number;
+    maxAttempts?: number | undefined;
     /** Receives the last error too. Its success acknowledges the message; a failure is retried. */
-    deadLetter?: (update: Update, error: unknown) => unknown;
+    deadLetter?: ((update: Update, error: unknown) => unknown) | undefined;
 }
 export interface PublishOptions extends CallOptions {
     /** The principal that a rule with `authors` records instead of this session's. Requires the
      *  permission `publish_as`. */
-    author?: string;
+    author?: string | undefined;
 }
 export interface AmendOptions extends CallOptions {
     /** Succeeds even if the message is no longer retained, so that subscribers which still show it
      *  receive the amendment. */
-    notify?: boolean;
+    notify?: boolean | undefined;
 }
 export interface Keeping {
     /** The number of messages to retain per path, at most 10000. 0 without `age` retains none. */
-    last?: number;
+    last?: number | undefined;
     /** The maximum age of history entries. */
-    age?: Duration;
+    age?: Duration | undefined;
     /** Records each message's author, visible to all its readers. */
-    authors?: boolean;
+    authors?: boolean | undefined;
 }
 export interface Rule extends Keeping {
     selector: string;
@@ -481,9 +521,9 @@ export interface Rule extends Keeping {
 export interface HistoryOptions extends CallOptions {
     /** Returns only messages before this version. To page backwards, pass that of the first
      *  result. */
-    before?: Version | string;
+    before?: Version | string | undefined;
     /** The maximum number of results, or Infinity. Default: 100. */
-    limit?: number;
+    limit?: number | undefined;
 }
 
 /** Cluster-wide presence. A user with several sessions counts once. */
@@ -496,7 +536,7 @@ export interface Room {
     /** Leaves the room, after reconnecting if necessary. Never rejects. */
     leave(): Promise<void>;
     /** Calls `then` with the list of users, and then with each change. Does not enter the room. */
-    watch(then: (event: RoomEvent) => unknown, options?: WatchOptions): Promise<Stop>;
+    watch(then: (event: RoomEvent) => unknown, options?: WatchOptions): Promise<Registration>;
     /** Watches the room as an async iterator. */
     watch(options?: WatchOptions): AsyncGenerator<RoomEvent, void, void>;
     /** Lists the room's users, up to the setting `rooms.users_max`. */
@@ -524,11 +564,11 @@ export interface RoomEvent {
     count: number;
 }
 export interface RoomsOptions extends CallOptions {
-    limit?: number;
+    limit?: number | undefined;
 }
 export interface WatchOptions extends CallOptions {
     /** Delays `left` by this time, and omits it if the user returns meanwhile. Default: 0. */
-    settle?: Duration;
+    settle?: Duration | undefined;
 }
 
 /** Options also take a version as a string. */
@@ -540,41 +580,42 @@ export interface Version {
     instance: number | bigint;
     n: number | bigint;
 }
-export interface SetOptions extends CallOptions {
+export interface SetOptions<T = Value> extends CallOptions {
     /** The conflation policy for slow subscribers. Applies when the topic is created. */
-    policy?: 'conflate' | 'always' | 'off' | 'unsubscribe';
+    policy?: 'conflate' | 'always' | 'off' | 'unsubscribe' | undefined;
     /** `create` leaves an existing topic unchanged; `update` never creates one. */
-    mode?: 'set' | 'create' | 'update';
+    mode?: 'set' | 'create' | 'update' | undefined;
     /** At most one of these three conditions. */
-    ifAbsent?: boolean;
-    ifVersion?: Version | string;
-    ifValue?: Value;
+    ifAbsent?: boolean | undefined;
+    ifVersion?: Version | string | undefined;
+    ifValue?: T | undefined;
     /** The topic is removed when this session ends. */
-    removeWithSession?: boolean;
+    removeWithSession?: boolean | undefined;
     /** The topic is removed after this time. Each `set` replaces the TTL; absent or 0: none. */
-    ttl?: Duration;
+    ttl?: Duration | undefined;
 }
 export interface AppendOptions extends CallOptions {
     /** Appends only if the topic has this version, which makes a retry safe. */
-    ifVersion?: Version | string;
+    ifVersion?: Version | string | undefined;
     /** The topic is removed after this time. Applies only if this call creates it. */
-    ttl?: Duration;
+    ttl?: Duration | undefined;
 }
 export interface FetchOptions extends CallOptions {
     /** The maximum number of results, or Infinity. Default: 100. */
-    limit?: number;
+    limit?: number | undefined;
     /** The last path of the previous page. */
-    after?: string;
+    after?: string | undefined;
     /** false: paths and versions only. */
-    values?: boolean;
+    values?: boolean | undefined;
     /** Returns only the first topic under each prefix of this many segments, like a directory
      *  listing. Includes paths that have messages. */
-    depth?: number;
+    depth?: number | undefined;
 }
-export interface Topic {
+export interface Topic<T = any> {
     path: string;
     type: Type;
-    value: any;
+    /** Undefined with `values: false`, and for a path that has only messages. */
+    value: T;
     bytes: number;
     version: Version;
     /** The number of the last message, if the path has messages and no value; else 0. Only with
@@ -582,298 +623,4 @@ export interface Topic {
     messages: number;
     /** Milliseconds until the value expires; absent if it does not. */
     ttl?: number;
-}
-
-/** A session's id, or all sessions that match a filter. */
-export type Target = SessionId | { filter: string; matching?: undefined }
-    | { matching: string; filter?: undefined };
-export interface ChangeOptions extends CallOptions {
-    /** Counts the matching sessions without changing them. */
-    dryRun?: boolean;
-    /** Changes nothing anywhere if more sessions match, or if a node does not answer. */
-    expectMax?: number;
-    /** With a filter: repeats the command until every match is reached, or rejects with TIMEOUT.
-     *  It excludes `expectMax` and `disconnect()`. A repeated close spares the caller's session. */
-    untilComplete?: boolean;
-}
-export interface DisconnectOptions extends CloseOptions {
-    /** Does not withhold the will until the client has had time to return. */
-    fireWill?: boolean;
-}
-export interface CloseOptions extends ChangeOptions {
-    /** The explanation that the clients receive. */
-    text?: string;
-    /** Alias of `text`. */
-    reason?: string;
-}
-export interface Changed {
-    matched: number;
-    applied: number;
-    failed: number;
-    total: number;
-    isComplete: boolean;
-    /** Recently lost nodes that refuse connections. Behind a firewall, they may have sessions. */
-    presumedCrashed?: string[];
-    /** Lost nodes that may only be frozen or cut off. Even a complete result has missed them. */
-    silentNodes?: string[];
-    /** Of `setProperties()` by ID: the earlier values of those that changed; null means absent. */
-    previous?: Record<string, string | null>;
-    nodes: { node: string; isOk: boolean; text: string; matched: number; applied: number }[];
-}
-export interface ListOptions extends KeysOptions {
-    /** Requests a page: '' for the first, then the result's `next` until that is absent. */
-    after?: SessionId | '';
-    /** The maximum number of rows per node, or per page. Default: 100. */
-    limit?: number;
-    /** Sorts by this property. */
-    sort?: string;
-}
-
-export interface SessionOptions extends KeysOptions {
-    /** Also returns the session's rooms, and up to this many of its subscriptions. */
-    subscriptions?: number;
-}
-
-/** Administration: inspects the cluster, and lists and modifies sessions. */
-export interface Control {
-    sessions(filter?: string, options?: ListOptions):
-        Promise<Changed & { rows: SessionRow[]; next?: SessionId }>;
-    session(id: SessionId, options?: SessionOptions): Promise<SessionRow>;
-    /** Passes batches of events to `then` until `signal` aborts or a poll fails. Needs `trace`. */
-    trace(then: (batch: TraceResult) => unknown, options?: TraceOptions): Promise<void>;
-    /** Recent disconnects, refusals, drops, and failed and slow requests, the newest first. */
-    recentEvents(options?: TraceOptions): Promise<TraceResult>;
-    /** The subscriptions that match a path; `reason` has the verdict. */
-    subscribers(path: string, options?: TraceOptions): Promise<TraceResult>;
-    /** Counts publishes for 3 s, or `duration`, and returns the busiest topics and publishers. */
-    top(options?: TraceOptions & { duration?: Duration }):
-        Promise<TraceResult & { duration: number }>;
-    close(target: Target, options?: CloseOptions): Promise<Changed>;
-    /** Ends the connections of sessions other than the caller's, so that their clients reconnect.
-     *  A session continues if it would outlive a lost connection. */
-    disconnect(target: Target, options?: DisconnectOptions): Promise<Changed>;
-    /** null removes a property. */
-    setProperties<P extends FieldsOf<P, string | null>>(target: Target, properties: P,
-        options?: ChangeOptions): Promise<Changed>;
-    setProperties(target: Target, properties: Record<string, string | null>,
-        options?: ChangeOptions): Promise<Changed>;
-    changeRoles(target: Target, change: { add?: string[]; remove?: string[] },
-        options?: ChangeOptions): Promise<Changed>;
-    setConflated(target: Target, isConflated: boolean, options?: ChangeOptions): Promise<Changed>;
-    subscribe(target: Target, selector: string, options?: ChangeOptions): Promise<Changed>;
-    unsubscribe(target: Target, selector: string, options?: ChangeOptions): Promise<Changed>;
-
-    /** Replaces the grant records of up to 1000 principals on all nodes. It is idempotent: repeat
-     *  it after an error with `mayHaveRun`. Requires `modify_grants`. */
-    setGrants(records: readonly GrantUpdate[], options?: CallOptions): Promise<GrantsResult>;
-    /** Reads one page of grant records, ordered by principal. Requires `view_session`. */
-    grants(options?: GrantsOptions): Promise<GrantsPage>;
-
-    /** Lists the nodes. Unless `alsoGone` is false, it includes those that recently left or
-     *  failed. */
-    members(options?: CallOptions & { alsoGone?: boolean }): Promise<MemberRow[]>;
-    handlers(options?: CallOptions): Promise<HandlerRow[]>;
-    /** Returns the workers and queues of each path, summed over all nodes. */
-    handlerLoad(options?: CallOptions): Promise<HandlerLoad[]>;
-    status(options?: CallOptions): Promise<StatusRow[]>;
-    /** Returns the counters by node and name, as totals since each node started. */
-    counters(node?: string, options?: CallOptions): Promise<Record<string, Record<string, number>>>;
-    /** Returns the nodes' recent log lines, the oldest first. Requires `view_mesh` and
-     *  `view_session`. */
-    log(options?: LogOptions): Promise<LogRow[]>;
-    /** Lists occupied rooms, the largest first, up to `limit` (default: 100). */
-    rooms(selector?: string, options?: RoomsOptions): Promise<{ total: number; rooms: RoomRow[] }>;
-
-    /** Calls `then` for each existing session that matches, and then for each session event. */
-    onSessions(filter: string, then: (event: SessionEvent) => unknown,
-        options?: KeysOptions): Promise<Stop>;
-    onMembers(then: (event: MemberEvent) => unknown, options?: CallOptions): Promise<Stop>;
-}
-/** The values that `*{grant.NAME}` matches in one principal's permissions. */
-export interface GrantUpdate {
-    principal: string;
-    /** 1 to 2^52; the highest one wins. */
-    revision: number | bigint;
-    /** Numbers must be integers. An empty object revokes everything. */
-    grants: Record<string, readonly GrantValue[] | ReadonlySet<GrantValue>>;
-}
-export type GrantValue = string | number | bigint;
-export interface GrantRecord extends GrantUpdate {
-    revision: number;
-    grants: Record<string, string[]>;
-}
-export interface GrantsResult {
-    /** Includes records that were already stored. */
-    applied: number;
-    /** Records that were not written, each with the higher revision that is stored. */
-    stale: { principal: string; revision: number }[];
-}
-export interface GrantsOptions extends CallOptions {
-    /** Only this record. */
-    principal?: string;
-    /** The last principal of the previous page. */
-    after?: string;
-    /** Default: 100; at most 1000. */
-    limit?: number;
-}
-export interface GrantsPage {
-    records: GrantRecord[];
-    /** All records that the node has. */
-    total: number;
-    more: boolean;
-}
-export interface SessionRow {
-    id: SessionId;
-    state: string;
-    node: string;
-    properties: Record<string, string>;
-    isConflated: boolean;
-    queueMessages: number;
-    queueBytes: number;
-    conflated: number;
-    lagMs: number;
-    copies: number;
-    /** The peak per second; 0 if the node does not measure it. */
-    peakCalls: number;
-    peakBytes: number;
-    /** Emitted messages of levels 1 and 2 that are not acknowledged. */
-    inboxMessages: number;
-    inboxBytes: number;
-    /** In ms, if the session is durable: as granted, or the time left while it is disconnected. */
-    expiry: number;
-    /** This field and the next two require the option `subscriptions`. */
-    subscriptions?: string[];
-    subscriptionsTotal?: number;
-    rooms?: string[];
-    subscriptionOptions?: { selector: string; emitted: boolean; delivery: number; group: string }[];
-    keepalive?: number;
-    will?: Pick<TraceRow, 'path' | 'delivery' | 'payload'> & { retain: boolean; delay: number };
-    grants?: [name: string, value: string][];
-    grantsTotal?: number;
-    /** Messages since the session came to its node. */
-    received: number;
-    sent: number;
-    dropped: number;
-    inFlight: number;
-    /** In ms since 1970; 0: never on this node. */
-    lastActivity: number;
-    disconnectReason: string;
-    /** The age of the oldest queued message. */
-    oldestMs: number;
-    /** The limits of its inbox, if it has one. */
-    inboxMessagesMax?: number;
-    inboxBytesMax?: number;
-    /** It has been offline for so long that a full inbox causes no warning. */
-    isDormant?: boolean;
-}
-export interface MemberRow {
-    name: string;
-    zone: string;
-    version: string;
-    address: string;
-    state: string;
-    sessions: number;
-    lagUs: number;
-    rttUs: number;
-    isSelf: boolean;
-    isLinkFailed: boolean;
-}
-export interface HandlerRow {
-    kind: string;
-    path: string;
-    node: string;
-    session: SessionId;
-    inFlight: number;
-    requests: number;
-    errors: number;
-    meanUs: number;
-    p99Us: number;
-    lastError: string;
-    /** It is connected, but answers not even a ping. */
-    isSilent: boolean;
-    /** The share of its path's requests that it has registered with, from 0 to 1. */
-    share?: number;
-    version: string;
-    /** Empty without the permission `view_session`, like `address`. */
-    principal: string;
-    address: string;
-}
-export interface HandlerLoad {
-    kind: string;
-    path: string;
-    workers: number;
-    /** Workers that at least one node avoids. */
-    failing: number;
-    /** Workers that answer not even a ping. They count in neither of the next two. */
-    silent: number;
-    busy: number;
-    /** `Infinity` if a worker has no limit. */
-    concurrency: number;
-    waiting: number;
-    queued: number;
-    refused: number;
-}
-export interface RoomRow {
-    path: string;
-    users: number;
-}
-export interface StatusRow {
-    node: string;
-    isReady: boolean;
-    members: number;
-    sessions: number;
-    sessionsHere: number;
-    handlers: number;
-    topics: number;
-    topicsFull: number;
-    behind: number;
-    /** The current versions of the shared configuration; several indicate a conflict. */
-    configVersions: string[];
-    /** The node has rejected the shared configuration, because it conflicts with its own files. */
-    isConfigRefused: boolean;
-    /** The states that need an operator's attention. */
-    conditions: Condition[];
-}
-export interface Condition {
-    /** Such as `inbox-nearly-full`. Unlike the other texts, it is stable. */
-    name: string;
-    summary: string;
-    detail: string;
-    remedy: string;
-    /** Data or logins are affected already. */
-    isCritical: boolean;
-    /** It has just begun, and may be a normal failover. */
-    isPending: boolean;
-}
-export interface LogOptions extends CallOptions {
-    /** Reads only this node's log. */
-    node?: string;
-    /** The maximum age of the lines; 0 means unlimited. */
-    age?: Duration;
-    /** The maximum number of lines per node, preferring the newest; 0 means unlimited. */
-    limit?: number;
-}
-export interface LogRow {
-    node: string;
-    /** The line's sequence number on its node. */
-    number: number;
-    /** In ms since 1970, by the node's clock. */
-    time: number;
-    level: 'error' | 'warn' | 'info';
-    event: string;
-    fields: Record<string, any>;
-}
-export interface MemberEvent {
-    event: string;
-    node: string;
-    zone: string;
-}
-export interface SessionEvent extends MemberEvent {
-    session: SessionId;
-    /** For a closed or unreachable session, these are the last known values. */
-    properties: Record<string, string>;
-    reason: string;
-    /** The event results from a resynchronization, so earlier events of this session may be
-     *  missing. */
-    isResync: boolean;
 }

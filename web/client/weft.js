@@ -9,7 +9,7 @@ import { Typed } from './values.js';
 
 const CONNECT_MS = 10000;
 
-export { WeftError } from './errors.js';
+export { ProgramError as WeftError } from './errors.js';
 
 /** @type {typeof import('./weft.js').typed} */
 export const typed = (type, value) => new Typed(type, value);

@@ -2,23 +2,23 @@
 import type { CallOptions, Changed, Duration, SessionId } from './weft.js';
 
 export interface TraceOptions extends CallOptions {
-    filter?: string;
+    filter?: string | undefined;
     /** A session name, MQTT client identifier or principal. */
-    client?: string;
-    address?: string;
+    client?: string | undefined;
+    address?: string | undefined;
     /** A selector of topics, or of the paths of requests. */
-    topic?: string;
-    limit?: number;
+    topic?: string | undefined;
+    limit?: number | undefined;
     /** Only events with this reason, such as `TIMEOUT`. */
-    reason?: string;
+    reason?: string | undefined;
     /** Only the events of one request, by a row's `request`. */
-    request?: string;
+    request?: string | undefined;
     /** Only requests of one W3C trace: its ID, or a whole `traceparent`. */
-    traceId?: string;
+    traceId?: string | undefined;
     /** Only the ends of failed requests. */
-    failed?: boolean;
+    failed?: boolean | undefined;
     /** Only the ends of requests that took at least this long. */
-    slow?: Duration;
+    slow?: Duration | undefined;
 }
 /** The end of a request. Times are in milliseconds, and absent if they are not known. */
 export interface RequestEnd

@@ -10,7 +10,7 @@ export default [
     js.configs.recommended,
     {
         languageOptions: {
-            ecmaVersion: 2022, globals: Object.fromEntries(NAMES.map(name => [name, 'readonly'])),
+            ecmaVersion: 2026, globals: Object.fromEntries(NAMES.map(name => [name, 'readonly'])),
         },
         rules: {
             'eqeqeq': 'error',

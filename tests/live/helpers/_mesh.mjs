@@ -33,7 +33,7 @@ export function goal(what, result, unit, { atMost, atLeast }) {
     console.log(`goal ${isMet ? 'met' : 'MISSED'}: ${what}: ${show(result)} (${bound})`);
 }
 
-/** From Debian's package of `ws`: Node has a WebSocket of its own from version 22 on. */
+/** From Debian's package of `ws`, which shows its socket, and can send headers and fragments. */
 export const { WebSocket } = await import('/usr/share/nodejs/ws/wrapper.mjs')
     .catch(() => skip('node-ws is not installed'));
 

@@ -7,7 +7,7 @@ const QUOTA = Object.assign(new Error('quota'), { code: 0x97 }), SILENCE = Symbo
 const DENIED = Object.assign(new Error('denied'), { code: 0x87 });
 
 let now = 0, timers = [];
-Object.defineProperty(performance, 'now', { value: () => now }); // read-only in Node 18
+performance.now = () => now;
 globalThis.setTimeout = (run, ms) => {
     const at = now + Math.max(1, ms);
     timers.splice(timers.findLastIndex(timer => timer.at <= at) + 1, 0, { at, run });

@@ -3,8 +3,6 @@ import { createInterface } from 'node:readline';
 import { connect, WeftError } from '../../../web/client/weft.js';
 
 const PATIENT = { timeout: 120000 };
-const { WebSocket } = globalThis.WebSocket ? globalThis
-    : await import('/usr/share/nodejs/ws/wrapper.mjs');
 
 function commandsOf(report) {
     const held = [];
@@ -28,7 +26,7 @@ function commandsOf(report) {
     return {
         async open(servers, principal, name, expiry) {
             weft = await connect(servers, {
-                WebSocket, principal, credentials: principal, ...PATIENT,
+                principal, credentials: principal, ...PATIENT,
                 ...(name === '-' ? {} : { name, expiry: expiry * 1000 }),
             });
             report('open', weft.node, weft.id);
