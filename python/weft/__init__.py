@@ -1,4 +1,4 @@
-"""weft - a client for a weft mesh, for asyncio. README.md has examples."""
+"""weft - clients for a weft cluster: Client for asyncio, and SyncClient for other programs."""
 
 from .client import Client
 from .control import Matching, Target
@@ -19,6 +19,8 @@ from .requests import Part, Parts, Request, Response
 from .room_users import RoomEvent, User
 from .rooms import Room
 from .streams import Stream
+from .sync import SyncClient, SyncRoom
+from .sync_iterators import SyncIterator, SyncStream
 from .updates import Update
 from .values import Json, Value
 from .wire import SessionId
@@ -31,6 +33,7 @@ __all__ = [
     "NodeAnswer", "Opened", "Options", "Overloaded", "Part", "Parts", "Policy", "Previous",
     "Reason", "Reject", "Request", "Response", "Result", "Room", "RoomEvent", "RoomRow", "Rule",
     "SessionEvent", "SessionHappened", "SessionId", "SessionRow", "SessionState", "StaleGrant",
-    "StatusRow", "Stream", "Subscription", "Target", "TopicRow", "Type", "Update", "User", "Value",
-    "VerdictRow", "Version", "Will", "Withdrawn",
+    "StatusRow", "Stream", "Subscription", "SyncClient", "SyncIterator", "SyncRoom", "SyncStream",
+    "Target", "TopicRow", "Type", "Update", "User", "Value", "VerdictRow", "Version", "Will",
+    "Withdrawn",
 ]

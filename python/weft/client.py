@@ -28,6 +28,11 @@ _OPTIONS = {"user": "principal", "username": "principal", "password": "credentia
             "token": "credentials"}
 
 
+def options_with(options: Options, named: dict[str, Any]) -> Options:
+    """Returns the options, overridden by a constructor's keyword arguments."""
+    return replace(options, **{_OPTIONS.get(name, name): value for name, value in named.items()})
+
+
 class Client(Logins, Messages, Emitter, Rooms, Grants):
     """A session in a weft cluster.
 
@@ -43,8 +48,7 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         servers: one or more "host[:port]", separated by commas; the first to try is random
         named: individual options, such as principal="ada", which override `options`. `user` and
             `username` are aliases of `principal`; `password` and `token` of `credentials`"""
-        own = {_OPTIONS.get(name, name): value for name, value in named.items()}
-        self._session = Session(servers, replace(options, **own))
+        self._session = Session(servers, options_with(options, named))
         self._init_requests()
         self._init_logins()
         self._init_topics()

@@ -29,6 +29,9 @@ class _Cancelled:
     args: tuple[Any, ...]
 
 
+_CONFIRMED = _Cancelled(())  # no cancellation: the node has confirmed the subscription
+
+
 async def _wait(*futures: asyncio.Future[Any]) -> _Cancelled | None:
     """Waits until one of them is done, or for one turn of the loop if none is given."""
     try:
@@ -63,6 +66,7 @@ async def _generate(session: Session, begin: Begin[Item], is_last: Callable[[Ite
             yield cancelled
         confirming.result()
         confirmed, is_over = feed, False
+        yield _CONFIRMED
         while not is_over:
             # In one turn the feed passes on the next item, which saves a task below.
             if feed.is_mergeable and not feed.is_empty() and (cancelled := await _wait()):
@@ -111,12 +115,21 @@ class FeedIterator(AsyncGenerator[Item, None]):
         self._is_cancelled = False
         return _Loop(self)
 
+    async def start(self) -> None:
+        """Subscribes before the first item is asked for, and waits until that is in effect."""
+        assert self._items is not None
+        if await anext(self._items) is not _CONFIRMED:
+            await self.aclose()
+            raise asyncio.CancelledError
+
     async def asend(self, value: None) -> Item:
         self._session.check_loop()
         if self._items is None:
             raise StopAsyncIteration
         self._is_cancelled = False
         item = await anext(self._items)
+        if item is _CONFIRMED:
+            item = await anext(self._items)
         if isinstance(item, _Cancelled):
             self._is_cancelled = True
             raise asyncio.CancelledError(*item.args)
