@@ -42,6 +42,7 @@ nav:
       - guides/react.md
       - guides/python.md
       - guides/clients.md
+      - guides/testing.md
       - guides/c.md
       - guides/http-api.md
       - guides/mqtt.md

@@ -38,11 +38,16 @@ def _metadata():
     return "\n".join(lines).encode()
 
 
+def _entry_points():
+    return "".join(f"[{group}]\n" + "".join(f"{name} = {path}\n" for name, path in points.items())
+                   for group, points in _project()["entry-points"].items()).encode()
+
+
 def _write_wheel(folder, files):
     """Writes a wheel with these files, {name: bytes}, and its own."""
     name = f"weft-{_version()}"
     info = f"{name}.dist-info"
-    files = {**files, f"{info}/METADATA": _metadata(),
+    files = {**files, f"{info}/METADATA": _metadata(), f"{info}/entry_points.txt": _entry_points(),
              f"{info}/WHEEL": b"Wheel-Version: 1.0\nGenerator: weft\nRoot-Is-Purelib: true\n"
                               b"Tag: py3-none-any\n"}
     if (HERE / "LICENSE").exists():  # packaging/release.sh copies it here

@@ -49,7 +49,8 @@ if [ "$scope" != quick ]; then
     packages="$packages g++ abigail-tools chromium golang-go default-jdk-headless ruby prometheus
         haproxy nginx libnginx-mod-stream python3-requests libwebsockets-dev libwebsockets-evlib-uv
         libuv1-dev python3-yaml mount mosquitto mosquitto-clients python3-paho-mqtt
-        libpaho-mqtt-dev valgrind time postgresql pgbouncer python3-psycopg python3-argon2 sqlite3"
+        libpaho-mqtt-dev valgrind time postgresql pgbouncer python3-psycopg python3-argon2 sqlite3
+        python3-pytest python3-pytest-xdist python3-flask python3-gevent gunicorn"
     type -P npm >/dev/null || packages="$packages npm" # Node.js from elsewhere brings its own
     if [[ $scope == @(long|soak) ]] || { [ "$(id -u)" -ne 0 ] && ! sudo -n true 2>/dev/null; }; then
         packages="$packages $analysers" # in the background, sudo could not ask for a password

@@ -26,7 +26,8 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--build", type=pathlib.Path, required=True)
     cache = parser.parse_args().build / "mypy"
-    missing = [tool for tool in ("mypy", "flake8") if importlib.util.find_spec(tool) is None]
+    missing = [tool for tool in ("mypy", "flake8", "pytest")  # the fixtures use its types
+               if importlib.util.find_spec(tool) is None]
     if missing:
         print(f"SKIPPED: not installed: {' '.join(missing)}")
         return SKIPPED
