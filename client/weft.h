@@ -476,7 +476,8 @@ typedef void weft_cancelled_fn(struct weft_client *client, uint64_t responder, v
 
 /* Sets the cancellation callback; NULL: none. It is called at most once for each unanswered
  * request, and never for one that you have answered. Pending logins (<weft_auth.h>) count as
- * requests. A handler with `concurrency` (<weft_requests.h>) still answers, once it has stopped. */
+ * requests. Those that end together, as with a lost node, are reported in any order. A handler with
+ * `concurrency` (<weft_requests.h>) still answers, once it has stopped. */
 WEFT_EXPORT void weft_watch_cancelled(struct weft_client *client, weft_cancelled_fn *callback,
                                       void *user);
 

@@ -442,7 +442,10 @@ Test(concurrency, the_jobs_of_a_lost_node_are_reported_until_they_end)
     scene_expect(scene.second.occupied, "u1;");
     cr_assert_eq(answer(2), WEFT_CANCELLED);
     scene_expect(scene.second.occupied, "u0;");
-    cr_assert_str_eq(scene.log, "cancelled 1;cancelled 2;", "the errors are ignored");
+    /* Requests are cancelled in the order of their slots, which earlier calls have shuffled. */
+    cr_assert(strcmp(scene.log, "cancelled 1;cancelled 2;") == 0 ||
+                  strcmp(scene.log, "cancelled 2;cancelled 1;") == 0,
+              "each is cancelled once, and the errors are ignored: %s", scene.log);
 }
 
 Test(concurrency, the_jobs_of_a_former_node_are_reported)
