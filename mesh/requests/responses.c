@@ -154,7 +154,10 @@ static uint64_t first_open_index(const struct inflight *inflight)
 static void end_with_error(struct requests *requests, struct inflight *inflight, enum error outcome,
                            struct span text, const struct response *replaced)
 {
-    struct response response = {.outcome = (uint16_t)outcome, .message = text};
+    struct response response = {.outcome = (uint16_t)outcome,
+                                .message = text,
+                                .is_overloaded =
+                                    outcome == ERROR_OVERLOADED && replaced != nullptr};
     request_trace_end(requests, inflight, outcome, text, replaced);
     record_outcome(requests, inflight, outcome, text, NULL);
     for (uint64_t open = inflight->open; open != 0; open &= open - 1)
@@ -376,10 +379,16 @@ static enum error handle_unstarted(struct requests *requests, const struct sessi
 }
 
 /* Ends a request that its handler was too busy for. After a retry, an earlier attempt may have
- * run, which OVERLOADED would deny. */
+ * run, which OVERLOADED would deny. It counts as a failure for outlier detection, because a handler
+ * that refuses at once looks idle, and would attract the requests that others could serve. */
 static void end_overloaded(struct requests *requests, struct inflight *inflight,
                            const struct response *response)
 {
+    if (requests->health.unresponsive > 0)
+        handler_health_answered(&requests->health, inflight->handler, inflight->handed_ns);
+    if (inflight->selection.path_key != 0)
+        handler_failures_record(&requests->failures, inflight->handler,
+                                inflight->selection.path_key, true, inflight->handed_ns);
     end_with_error(requests, inflight,
                    inflight->retries > 0 ? ERROR_HANDLER_LOST : ERROR_OVERLOADED, response->message,
                    response);
@@ -504,6 +513,12 @@ enum error responses_from_node(struct requests *requests, struct node *node,
     if (response->outcome == ERROR_HANDLER_LOST && requests_may_retry(inflight)) {
         responses_lost(requests, inflight);
         requests_retry(requests, inflight);
+        return ERROR_OK;
+    }
+    /* Nodes up to 0.8.0 pass the handler's REJECTED on. */
+    if (response->is_overloaded &&
+        (response->outcome == ERROR_OVERLOADED || response->outcome == ERROR_REJECTED)) {
+        end_overloaded(requests, inflight, response);
         return ERROR_OK;
     }
     /* The request was sent before and lost: "not executed" would be true of this node only. */
