@@ -176,12 +176,21 @@ weft_request_matching_with_wait(struct weft_client *client, const char *filter, 
 
 /* All zero is equivalent to weft_respond. */
 struct weft_response_options {
-    enum weft_error outcome; /* WEFT_OK, or WEFT_REJECTED or WEFT_HANDLER_ERROR without the value */
-    const char *message;     /* with those two: the text of weft_reject and weft_fail */
+    /* WEFT_OK; or, without the value, WEFT_REJECTED, WEFT_HANDLER_ERROR or WEFT_OVERLOADED. The
+     * last one means that the handler is too busy and has not executed the request; its caller
+     * receives no headers. Never copy the outcome of a nested request here: the outer one may have
+     * had effects, so that is WEFT_HANDLER_ERROR. */
+    enum weft_error outcome;
+    const char *message; /* with an error: the text of weft_reject and weft_fail */
     const struct weft_header *headers;
     size_t headers_count;
-    uint64_t reserved[4]; /* must be 0 */
+    uint64_t reserved[4]; /* must be 0, except for what weft_set_app_code stores */
 };
+
+/* Gives WEFT_REJECTED or WEFT_HANDLER_ERROR a code of the application, such as "OUT_OF_STOCK": 1 to
+ * 64 ASCII letters, digits, '_', '.' and '-'. NULL or "": none. The text must live until
+ * weft_respond_with or weft_stream_end has validated and copied it. */
+WEFT_EXPORT void weft_set_app_code(struct weft_response_options *options, const char *code);
 
 /* Like weft_respond, weft_reject or weft_fail, with options (NULL: none). Invalid options have the
  * same effect as an invalid value in weft_respond. */
@@ -193,6 +202,11 @@ WEFT_EXPORT enum weft_error weft_respond_with(struct weft_client *client, uint64
  * part that it has received. Outside of callbacks, they are those of the response that the client's
  * last *_wait call returned. They are valid for as long as that request, response or part. */
 WEFT_EXPORT struct weft_rows weft_received_headers(const struct weft_client *client);
+
+/* Returns the application's code of an error, or "" if it has none; never NULL. In a callback, it is
+ * that of the response, part or end of a stream that it has received. Outside of callbacks, it is
+ * that of the client's last *_wait call. It is valid for as long as that result. */
+WEFT_EXPORT const char *weft_received_app_code(const struct weft_client *client);
 
 /* Returns the affinity key of the request, inside a handler's callback; empty if it has none. The
  * key is the caller's claim, and never an identity. */

@@ -140,9 +140,9 @@ WEFT_EXPORT enum weft_error weft_stream_write_wait(struct weft_client *client, u
 WEFT_EXPORT void weft_stream_flush(struct weft_client *client, uint64_t responder);
 
 /* Ends the stream, which may have no pieces. It needs no space. With options (NULL: none) it adds
- * headers or reports a failure, as weft_fail does; after the first piece, a rejection is
- * WEFT_HANDLER_ERROR, too. A handler with `concurrency` calls it also after a cancellation, to free
- * its place. Returns the same as weft_respond. */
+ * headers or reports a failure, as weft_fail does; after the first piece, a rejection or an
+ * overload is WEFT_HANDLER_ERROR, too. A handler with `concurrency` calls it also after a
+ * cancellation, to free its place. Returns the same as weft_respond. */
 WEFT_EXPORT enum weft_error weft_stream_end(struct weft_client *client, uint64_t responder,
                                             const struct weft_response_options *options);
 

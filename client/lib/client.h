@@ -25,6 +25,7 @@
 #include "client/lib/api/stream_reader.h"
 #include "client/lib/api/subscriptions.h"
 #include "client/lib/api/until_complete.h"
+#include "client/lib/core/app_code.h"
 #include "client/lib/core/connection.h"
 #include "client/lib/core/dial_limiter.h"
 #include "client/lib/core/dialer.h"
@@ -71,6 +72,7 @@ struct wait_result {
     void *memory;
     struct weft_response response;
     struct weft_rows headers; /* of the response */
+    struct app_code app_code;
     struct weft_end end;
     weft_part_fn *part; /* the caller's, while it waits for that end */
     struct weft_stream_result stream;

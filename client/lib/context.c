@@ -197,6 +197,7 @@ static void unwind_progress(struct run *run)
         reactor_make_ready(context, context->polling);
     }
     context->received = (struct received){0};
+    app_code_clear(&context->app_code);
     end_progress(context);
 }
 

@@ -133,6 +133,7 @@ static void on_response(struct weft_client *client, const struct weft_response *
     size_t used = 0;
     answer->is_complete = true;
     answer->response = *response;
+    answer->app_code = client->context->app_code;
     answer->memory = malloc(response->value.bytes + response->message.bytes + headers.bytes + 1);
     if (answer->memory == NULL) {
         answer->response = (struct weft_response){.outcome = WEFT_INTERNAL};
@@ -249,6 +250,7 @@ static void on_stream_end(struct weft_client *client, const struct weft_stream_r
     size_t used = 0;
     answer->is_complete = true;
     answer->stream = *result;
+    answer->app_code = client->context->app_code;
     answer->memory = malloc(result->message.bytes + headers.bytes + 1);
     if (answer->memory == nullptr) {
         answer->stream.outcome = WEFT_INTERNAL;

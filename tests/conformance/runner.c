@@ -185,6 +185,14 @@ static void do_closed(struct client *client, const cJSON *step, cJSON *answer)
 
 /* ---- requests ---- */
 
+static void respond_with_error(struct weft_client *weft, uint64_t responder, const cJSON *answer,
+                               const char *key, enum weft_error outcome)
+{
+    struct weft_response_options options = {.outcome = outcome, .message = text_of(answer, key)};
+    weft_set_app_code(&options, text_of(answer, "app_code"));
+    (void)weft_respond_with(weft, responder, nullptr, &options);
+}
+
 /* Answers as the step said: `user` is a copy of its `answer`. */
 static void on_request(struct weft_client *weft, const struct weft_incoming *incoming, void *user)
 {
@@ -195,9 +203,11 @@ static void on_request(struct weft_client *weft, const struct weft_incoming *inc
     else if (has(answer, "pieces"))
         runner_streams_answer(weft, incoming->responder, answer);
     else if (has(answer, "reject"))
-        (void)weft_reject(weft, incoming->responder, text_of(answer, "reject"));
+        respond_with_error(weft, incoming->responder, answer, "reject", WEFT_REJECTED);
     else if (has(answer, "fail"))
-        (void)weft_fail(weft, incoming->responder, text_of(answer, "fail"));
+        respond_with_error(weft, incoming->responder, answer, "fail", WEFT_HANDLER_ERROR);
+    else if (has(answer, "overloaded"))
+        respond_with_error(weft, incoming->responder, answer, "overloaded", WEFT_OVERLOADED);
     else if (has(answer, "value"))
         (void)weft_respond(weft, incoming->responder, &value);
 }
@@ -227,6 +237,7 @@ static void do_request(struct client *client, const cJSON *step, cJSON *answer)
             : weft_request_wait(client->weft, path, &value, &options);
     if (!failed(answer, response->outcome, response->message))
         add_value(answer, &response->value);
+    add_app_code(answer, client->weft);
 }
 
 static void on_streamed(cJSON *result, void *answer)
@@ -253,8 +264,8 @@ static void do_open_streams(struct client *client, const cJSON *, cJSON *answer)
 static void on_part(struct weft_client *weft, const struct weft_part *part, void *user)
 {
     cJSON *row = cJSON_CreateObject();
-    (void)weft;
     add_id(row, "session", part->session);
+    add_app_code(row, weft);
     if (!failed(row, part->outcome, part->message))
         add_value(row, &part->value);
     cJSON_AddItemToArray(cJSON_GetObjectItem(user, "parts"), row);

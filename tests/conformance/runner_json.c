@@ -1,6 +1,8 @@
 /* runner_json.c - reads the fields of steps, and builds answers. */
 #include "tests/conformance/runner_json.h"
 
+#include <weft_requests.h>
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -127,6 +129,12 @@ bool failed(cJSON *answer, enum weft_error error, struct weft_text text)
 bool has_failed(cJSON *answer, enum weft_error error)
 {
     return failed(answer, error, (struct weft_text){0});
+}
+
+void add_app_code(cJSON *answer, const struct weft_client *weft)
+{
+    if (*weft_received_app_code(weft) != '\0')
+        cJSON_AddStringToObject(answer, "app_code", weft_received_app_code(weft));
 }
 
 void print_line(const cJSON *line)

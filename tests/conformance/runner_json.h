@@ -30,6 +30,9 @@ struct weft_value typed_value(const cJSON *typed);
 bool failed(cJSON *answer, enum weft_error error, struct weft_text text);
 bool has_failed(cJSON *answer, enum weft_error error);
 
+/* Adds the application's code of the error that the client has just received, if it has one. */
+void add_app_code(cJSON *answer, const struct weft_client *weft);
+
 void print_line(const cJSON *line);
 
 #endif

@@ -30,9 +30,11 @@ static struct production *productions;
 
 static void end_production(struct production *production, enum weft_error outcome)
 {
-    const struct weft_response_options options = {
+    struct weft_response_options options = {
         .outcome = outcome, .message = outcome == WEFT_REJECTED ? "out of stock" : "no paper"};
     struct production **link = &productions;
+    if (outcome != WEFT_OK)
+        weft_set_app_code(&options, text_of(production->answer, "app_code"));
     (void)weft_stream_end(production->weft, production->responder, &options);
     while (*link != production)
         link = &(*link)->next;
@@ -146,6 +148,7 @@ static void on_end(struct weft_client *weft, const struct weft_stream_result *en
     bool has_left = reception->take > 0 && end->pieces == reception->take;
     if (!has_left && failed(reception->result, end->outcome, end->message))
         cJSON_AddBoolToObject(reception->result, "incomplete", end->is_incomplete);
+    add_app_code(reception->result, weft);
     reception->done(reception->result, reception->user);
     free(reception);
 }

@@ -6,6 +6,7 @@
 #include "client/lib/api/concurrency.h"
 #include "client/lib/api/handlers.h"
 #include "client/lib/client.h"
+#include "client/lib/core/app_code.h"
 #include "client/lib/core/calls.h"
 #include "client/lib/core/headers.h"
 #include "client/lib/core/last_error.h"
@@ -23,6 +24,7 @@ static struct response final_response(const struct slot *slot, const struct resp
     if (!response.is_stream)
         return response;
     response.type = 0;
+    response.is_overloaded = false;
     if (answer->outcome == ERROR_OK && !writer->is_ending)
         response.message = span_text("the handler sent a response after pieces; a stream ends with "
                                      "weft_stream_end");
@@ -83,9 +85,8 @@ static enum weft_error complete_request(struct weft_client *client, uint64_t res
     const struct schema *schema = &response_schema;
     const void *fields = response;
     const struct response *last = field_cache_last(&client->context->sent_response, schema);
-    bool is_last = last != NULL && response->outcome == last->outcome &&
-                   response->type == last->type &&
-                   (response->message.bytes | response->headers.bytes | last->message.bytes |
+    bool is_last = last != NULL && response->type == last->type &&
+                   (response->outcome | last->outcome | response->headers.bytes |
                     last->headers.bytes | response->run_us | last->run_us) == 0;
     field_cache_encode(&client->context->sent_response, &schema, &fields, is_last);
     if (message_measure(schema, fields) + body.bytes > client->message_bytes_max)
@@ -129,19 +130,20 @@ enum weft_error weft_respond(struct weft_client *client, uint64_t responder,
 
 static const struct weft_response_options response_defaults;
 
-/* Sets the outcome of a response, and its message if it has one. Sets the last error on failure. */
+/* Sets the outcome of a response, and an error's message and code. Sets the last error on failure. */
 static enum weft_error set_outcome(const struct weft_client *client, struct response *response,
                                    const struct weft_response_options *options)
 {
-    if (memcmp(options->reserved, response_defaults.reserved, sizeof options->reserved) != 0)
+    enum weft_error error = app_code_of_options(client, options, &response->app_code);
+    if (error != WEFT_OK || options->outcome == WEFT_OK)
+        return error;
+    response->is_overloaded = options->outcome == WEFT_OVERLOADED;
+    response->outcome = response->is_overloaded ? ERROR_REJECTED : (uint16_t)options->outcome;
+    if (options->outcome != WEFT_REJECTED && options->outcome != WEFT_HANDLER_ERROR &&
+        !response->is_overloaded)
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
-                              "the reserved response options are not 0; zero the struct first");
-    if (options->outcome == WEFT_OK)
-        return WEFT_OK;
-    if (options->outcome != WEFT_REJECTED && options->outcome != WEFT_HANDLER_ERROR)
-        return last_error_set(client, WEFT_INVALID_ARGUMENT,
-                              "the outcome must be WEFT_OK, WEFT_REJECTED or WEFT_HANDLER_ERROR");
-    response->outcome = (uint16_t)options->outcome;
+                              "the outcome must be WEFT_OK, WEFT_REJECTED, WEFT_HANDLER_ERROR or "
+                              "WEFT_OVERLOADED");
     response->message = span_truncated(span_text(options->message), TEXT_BYTES_MAX);
     if (!span_is_text(response->message))
         return last_error_set(client, WEFT_INVALID_ARGUMENT, "the message is not valid UTF-8");

@@ -76,6 +76,7 @@ struct stream_reader {
     uint8_t *headers;
     size_t headers_bytes;
     char *reason;
+    struct app_code app_code;
     struct weft_stream_result result; /* `pieces` counts all along; no message yet */
 };
 
@@ -170,6 +171,7 @@ static void cancel_child(struct child_link *child)
 static void free_finished(struct stream_reader **reader)
 {
     (*reader)->client->context->received.headers = (struct span){};
+    app_code_clear(&(*reader)->client->context->app_code);
     free_reader(*reader);
 }
 
@@ -192,6 +194,8 @@ static void finish(struct stream_reader *finished)
     list_remove(&client->streams.ready, &reader->ready_link);
     slot_table_release(&client->slots, reader->slot);
     client->context->received.headers = span_of(reader->headers, reader->headers_bytes);
+    if (result.outcome == WEFT_REJECTED || result.outcome == WEFT_HANDLER_ERROR)
+        client->context->app_code = reader->app_code; /* a cancellation may have replaced it */
     if (reader->end != nullptr)
         reader->end(client, &result, reader->user);
 }
@@ -531,6 +535,7 @@ static void take_response(struct stream_reader *reader, const struct response *r
     if (reader->state == STREAM_SENT && offset == 0 && back_off(reader, response->outcome))
         return;
     set_ended(reader, (enum weft_error)response->outcome, response->message);
+    app_code_store(&reader->app_code, response->app_code);
     if (!store_headers(reader, response->headers)) {
         break_off(reader, "the caller has run out of memory");
     } else if (is_ok && offset != reader->received) {

@@ -384,12 +384,15 @@ bool calls_on_response(struct weft_client *client, const struct message *message
         .outcome = (enum weft_error)decoded->outcome,
         .message = client_text(decoded->message),
     };
+    struct weft_context *context = client->context;
     if (decoded->outcome == ERROR_OK)
         calls_value_decode(&response.value, decoded->type, message->body);
-    struct weft_context *context = client->context;
+    else
+        app_code_store(&context->app_code, decoded->app_code);
     context->received.headers = decoded->headers;
     end_request(slot, &response, client->last_seen_ns);
     context->received.headers = (struct span){0};
+    app_code_clear(&context->app_code);
     return true;
 }
 
@@ -473,11 +476,14 @@ void calls_scatter_on_part(struct weft_client *client, const struct message *mes
     };
     if (decoded.outcome == ERROR_OK)
         calls_value_decode(&what.value, decoded.type, message->body);
+    else
+        app_code_store(&client->context->app_code, decoded.app_code);
     client->part_name = decoded.name;
     client->part_principal = decoded.principal;
     client->context->received.headers = decoded.headers;
     slot->of.matching->part(client, &what, slot->user);
     client->context->received.headers = (struct span){0};
+    app_code_clear(&client->context->app_code);
     client->part_name = client->part_principal = (struct span){0};
 }
 

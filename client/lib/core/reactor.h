@@ -5,6 +5,7 @@
 #define WEFT_CLIENT_LIB_CORE_REACTOR_H
 
 #include "client/lib/api/bases.h"
+#include "client/lib/core/app_code.h"
 #include "client/lib/core/dial_limiter.h"
 #include "client/lib/core/ownership.h"
 #include "client/lib/core/task_queue.h"
@@ -65,6 +66,7 @@ struct weft_context {
     struct bases_scratch scratch;
     struct tls_ca *cas;                /* loaded for wss:// */
     char last_error[LAST_ERROR_BYTES]; /* see last_error.h */
+    struct app_code app_code; /* apart from `received`, which is written for every request */
 };
 
 /* The context whose progress call this thread is in, or the innermost one; else NULL. */

@@ -71,7 +71,7 @@ Test(headers, they_belong_to_their_own_request_and_response)
     scene_expect(scene.log, "request  x=1;REJECTED no x=1;");
     call(WEFT_TIMEOUT, NULL);
     scene_expect(scene.log, "request ;HANDLER_ERROR the handler's response: the outcome must be "
-                            "WEFT_OK, WEFT_REJECTED or WEFT_HANDLER_ERROR;");
+                            "WEFT_OK, WEFT_REJECTED, WEFT_HANDLER_ERROR or WEFT_OVERLOADED;");
 }
 
 Test(headers, a_retried_request_keeps_copies)
