@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/wait.h>
+#include <sysexits.h>
 
 #include "client/ctl/cmd_req.h"
 #include "client/ctl/ctl.h"
@@ -201,6 +203,12 @@ const struct argp_option cmd_handler_reply_options[] = {
      "serve at most N requests at a time; the others go to other handlers, or wait", 0},
     {"header", 'H', "NAME=VALUE", 0, "add a header to successful responses; may be repeated", 0},
     {"echo", FLAG_ECHO, NULL, 0, "respond with the request's value", 0},
+    {"error", FLAG_ERROR, "OUTCOME", 0,
+     "respond with REJECTED, HANDLER_ERROR or OVERLOADED, and VALUE as the text; with --command: "
+     "if it exits with 65, and its output as the text",
+     0},
+    {"app-code", FLAG_APP_CODE, "CODE", 0,
+     "with --error: the application's own error code, such as OUT_OF_STOCK", 0},
     {"command", FLAG_COMMAND, "CMD", 0,
      "respond with the output of the shell command CMD; the request is its input", 0},
     {"jobs", FLAG_JOBS, "N", 0,
@@ -248,6 +256,7 @@ struct reply {
     enum weft_value_type type;
     struct weft_serve_options options;
     struct weft_header headers[CTL_REPEATED_MAX]; /* of responses */
+    enum weft_error outcome;                      /* of --error; else WEFT_OK */
     bool is_echo;
     const char *command; /* NULL: none */
     struct weft_value value;
@@ -315,6 +324,22 @@ static enum weft_error fail_request(const struct reply *reply, uint64_t responde
 {
     enum weft_error error = weft_fail(reply->client, responder, text);
     return error == WEFT_OK ? WEFT_HANDLER_ERROR : error;
+}
+
+/* Responds with the error of --error. Returns the caller's outcome. */
+static enum weft_error send_error(const struct reply *reply, uint64_t responder,
+                                  const struct weft_value *text)
+{
+    char message[TEXT_BYTES_MAX + 1] = "";
+    struct span fitting = span_truncated(span_of(text->data, text->bytes), TEXT_BYTES_MAX);
+    struct weft_response_options options = {.outcome = reply->outcome, .message = message};
+    if (fitting.bytes > 0)
+        memcpy(message, fitting.data, fitting.bytes);
+    weft_set_app_code(&options, ctl_flag(reply->stream.ctl, FLAG_APP_CODE));
+    enum weft_error error = weft_respond_with(reply->client, responder, nullptr, &options);
+    if (error == WEFT_INVALID_ARGUMENT) /* the text is not UTF-8 */
+        return WEFT_HANDLER_ERROR;
+    return error == WEFT_OK ? reply->outcome : error;
 }
 
 /* ---- commands ---- */
@@ -518,13 +543,18 @@ static enum weft_error answer_command(const struct reply *reply, struct task *ta
                        WTERMSIG(job->status));
     else
         (void)snprintf(text, sizeof text, "the command exited with %d", WEXITSTATUS(job->status));
+    size_t bytes = job->output_bytes;
+    bytes -= bytes > 0 && job->output[bytes - 1] == '\n';
+    value = weft_string_of(job->output, bytes);
+    /* A status that no crash produces, because two of the outcomes promise that nothing was done. */
+    if (reply->outcome != WEFT_OK && WIFEXITED(job->status) &&
+        WEXITSTATUS(job->status) == EX_DATAERR)
+        return send_error(reply, task->call->responder, &value);
     if (!WIFEXITED(job->status) || WEXITSTATUS(job->status) != 0)
         return fail_request(reply, task->call->responder, text);
     value = weft_binary(job->output, job->output_bytes);
     if (reply->type == WEFT_BINARY)
         return send_response(reply, task->call->responder, &value);
-    size_t bytes = job->output_bytes;
-    bytes -= bytes > 0 && job->output[bytes - 1] == '\n';
     char *copy = strndup(job->output, bytes); /* ends with NUL, for the numbers */
     const char *errmsg =
         copy == NULL
@@ -583,7 +613,9 @@ static void on_request(struct weft_client *client, const struct weft_incoming *i
         return;
     }
     const struct weft_value *value = reply->is_echo ? &incoming->value : &reply->value;
-    write_incoming(reply, incoming, send_response(reply, incoming->responder, value));
+    write_incoming(reply, incoming,
+                   reply->outcome == WEFT_OK ? send_response(reply, incoming->responder, value)
+                                             : send_error(reply, incoming->responder, value));
 }
 
 static void reply_on_registered(struct weft_client *client, enum weft_error error,
@@ -691,6 +723,30 @@ static int read_options(struct reply *reply)
                : EXIT_USAGE;
 }
 
+/* Parses --error and --app-code. */
+static int read_error(struct reply *reply)
+{
+    static const enum weft_error outcomes[] = {WEFT_REJECTED, WEFT_HANDLER_ERROR, WEFT_OVERLOADED};
+    const struct ctl *ctl = reply->stream.ctl;
+    const char *name = ctl_flag(ctl, FLAG_ERROR), *code = ctl_flag(ctl, FLAG_APP_CODE);
+    for (size_t i = 0; name != nullptr && i < sizeof outcomes / sizeof *outcomes; i++) {
+        if (strcasecmp(name, weft_error_name(outcomes[i])) == 0)
+            reply->outcome = outcomes[i];
+    }
+    if (name != nullptr && reply->outcome == WEFT_OK)
+        return output_error_usage("--error takes REJECTED, HANDLER_ERROR or OVERLOADED, not '%s'",
+                                  name);
+    if (name != nullptr &&
+        (reply->is_echo || (reply->command == nullptr && reply->type != WEFT_STRING)))
+        return output_error_usage("--error takes VALUE as its text, without --echo or --type");
+    if (code != nullptr && (name == nullptr || reply->outcome == WEFT_OVERLOADED))
+        return output_error_usage("--app-code needs --error REJECTED or --error HANDLER_ERROR");
+    if (code != nullptr && !request_is_app_code(span_text(code)))
+        return output_error_usage("--app-code takes 1 to %d ASCII letters, digits, _ . and -",
+                                  RESPONSE_APP_CODE_BYTES_MAX);
+    return EXIT_COMPLETE;
+}
+
 static int read_answer(struct reply *reply)
 {
     const struct ctl *ctl = reply->stream.ctl;
@@ -702,7 +758,7 @@ static int read_answer(struct reply *reply)
         return output_error_usage("--type takes string, json, int64, double or binary, not '%s'",
                                   name);
     bool has_value = ctl->words_count > 1;
-    if (read_options(reply) != EXIT_COMPLETE)
+    if (read_error(reply) != EXIT_COMPLETE || read_options(reply) != EXIT_COMPLETE)
         return EXIT_USAGE;
     if (has_value + reply->is_echo + (reply->command != NULL) != 1)
         return output_error_usage("reply takes one of VALUE, --echo and --command CMD%s",

@@ -8,6 +8,7 @@
 #include "client/ctl/cmd_emit.h"
 #include "client/ctl/coverage.h"
 #include "client/ctl/ctl.h"
+#include "client/ctl/req_error.h"
 #include "client/ctl/req_pieces.h"
 #include "client/ctl/values.h"
 #include "client/weft_requests.h"
@@ -170,6 +171,7 @@ static bool write_document(const struct ctl *ctl, const struct weft_response *re
         values_add(document, &response->value);
     cJSON_AddNumberToObject(document, "took_us", (double)response->took_us);
     values_add_text(document, "message", response_message(response));
+    req_error_add_app_code(document, ctl->client);
     add_headers(document, ctl->client);
     bool is_written = output_write(&ctl->output, document, &view);
     cJSON_Delete(document);
@@ -187,9 +189,7 @@ static int show_response(const struct ctl *ctl, const struct weft_response *resp
     }
     if (is_ok)
         return EXIT_COMPLETE;
-    struct weft_text words = response_message(response);
-    output_error_note(weft_error_name(response->outcome), "%.*s", (int)words.bytes, words.data);
-    return EXIT_ERROR;
+    return req_error_report(ctl->client, response->outcome, response_message(response));
 }
 
 /* Prints a piece, but keeps an ordinary response for the end, which completes its document. */
@@ -281,6 +281,7 @@ static const struct output_column named_part_columns[] = {
     {"value", "VALUE", NULL, OUTPUT_TEXT, false},
     {"name", "NAME", NULL, OUTPUT_TEXT, false},
     {"principal", "PRINCIPAL", NULL, OUTPUT_TEXT, false},
+    {"app_code", "APP_CODE", NULL, OUTPUT_TEXT, true},
     {"message", "MESSAGE", NULL, OUTPUT_TEXT, false},
 };
 static const struct output_view named_part_view = {
@@ -297,6 +298,7 @@ static void on_part(struct weft_client *client, const struct weft_part *part, vo
     if (part->outcome == WEFT_OK)
         values_add(line, &part->value);
     values_add_text(line, "message", part->message);
+    req_error_add_app_code(line, client);
     if (weft_part_name(client).bytes > 0)
         values_add_text(line, "name", weft_part_name(client));
     if (weft_part_principal(client).bytes > 0)

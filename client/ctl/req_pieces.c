@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "client/ctl/req_error.h"
 #include "client/ctl/values.h"
 
 enum { BUFFERED_BYTES_MAX = 64 * 1024 }; /* the stream pauses at a pipe's usual capacity */
@@ -126,14 +127,13 @@ int req_pieces_end(struct req_pieces *pieces, const struct weft_stream_result *r
         cJSON_AddNumberToObject(line, "pieces", (double)result->pieces);
         cJSON_AddNumberToObject(line, "took_us", (double)result->took_us);
         values_add_text(line, "message", result->message);
+        req_error_add_app_code(line, pieces->ctl->client);
         write_line(pieces, line, true);
     }
     flush_output(pieces, -1); /* the node has nothing more to send, and the error comes last */
     if (result->outcome == WEFT_OK)
         return EXIT_COMPLETE;
-    output_error_note(weft_error_name(result->outcome), "%.*s", (int)result->message.bytes,
-                      result->message.data);
-    return EXIT_ERROR;
+    return req_error_report(pieces->ctl->client, result->outcome, result->message);
 }
 
 bool req_pieces_follow(struct req_pieces *pieces, const bool *is_over)
