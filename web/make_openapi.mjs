@@ -64,7 +64,11 @@ const FIELDS = {
         'Idempotency-Key.'),
     raw: flag('Takes a streamed response, as the bytes of its pieces.'),
     totalTimeout: duration('With stream or raw: the limit of the whole response.'),
-    wait: duration('How long to wait for a handler to register, at most 5 minutes.'),
+    window: { ...number('With stream or raw: how many bytes the handler may run ahead; 0 means ' +
+        '65536.'), maximum: 4194304 },
+    wait: duration('How long to wait for a handler to register or reconnect, at most 5 minutes.'),
+    idempotent: flag('The request is safe to execute twice, so it is retried on another handler ' +
+        'if the first one is lost.'),
     authors: flag('Records the author of each message.'),
     dryRun: flag('Only counts the sessions that match.'),
     ifAbsent: flag('Writes only if the topic does not exist.'),
@@ -112,6 +116,7 @@ const changed = object({
 const SCHEMAS = {
     Reason: object({
         code: text('The error code, such as NO_HANDLER.'), message: text('An explanation.'),
+        app_code: text("With REJECTED or HANDLER_ERROR: the handler's own code, if it gave one."),
         mayHaveRun: flag('Whether the call may have been executed.'),
         retryAfter: number('With LIMIT_REACHED: milliseconds until the rate limit allows a retry.'),
         line: number('With INVALID_FILTER: the line of the syntax error, from 1.'),
@@ -259,7 +264,8 @@ const CALLS = [
     ['history', 'Reads stored messages, the oldest first.', 'path', 'before limit',
         { path: 'chat/7', limit: 50 }, object({ updates: listOf('Update') }), true],
     ['request', 'Sends a request to a handler, a session, or all matching sessions.', 'path',
-        'value type timeout wait session filter affinity headers stream raw totalTimeout',
+        'value type timeout wait idempotent session filter affinity headers stream raw ' +
+            'totalTimeout window',
         { path: 'echo', value: 'hello', timeout: '5s' },
         object({ value: anything, type: text('binary: the value is in base64.'),
             headers: responseHeaders,
@@ -333,8 +339,10 @@ const ERRORS = {
     429: 'A limit was reached. The call had no effect.',
     431: 'The request line and headers have more than 32 KiB. The call had no effect.',
     501: 'A node of the cluster is too old for this call. The call had no effect.',
-    502: 'A handler, a session or a node was lost. The call may have been executed.',
-    503: 'Temporarily unavailable; retry, preferably at another node. The call had no effect.',
+    502: 'A handler failed, or a handler, a session or a node was lost. The call may have been ' +
+        'executed.',
+    503: 'Temporarily unavailable, or the handler is overloaded; retry, preferably at another ' +
+        'node. The call had no effect.',
     504: 'No response arrived in time. The call may have been executed.',
 };
 

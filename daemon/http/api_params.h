@@ -68,7 +68,9 @@ enum param_type {
     X(FIRE_WILL, "fireWill", SWITCH, fire_will)                                                    \
     X(STREAM, "stream", SWITCH, stream)                                                            \
     X(RAW, "raw", SWITCH, raw)                                                                     \
-    X(TOTAL_TIMEOUT, "totalTimeout", TIME, total_timeout_ms)
+    X(TOTAL_TIMEOUT, "totalTimeout", TIME, total_timeout_ms)                                       \
+    X(IDEMPOTENT, "idempotent", SWITCH, is_idempotent)                                             \
+    X(WINDOW, "window", NUMBER, window_bytes)
 
 enum param {
 #define PARAMS_ENUM(NAME, name, kind, member) PARAM_##NAME,
@@ -87,11 +89,11 @@ struct api_params {
     struct span add, remove, last_event_id, principal, records, headers, writes, op, author;
     struct span affinity;
     uint64_t limit, last, expect_max, age_ms, timeout_ms, wait_ms, ttl_ms, delivery,
-        total_timeout_ms;
+        total_timeout_ms, window_bytes;
     struct session_id session;
     struct topic_version if_version, before, version;
     bool authors, dry_run, if_absent, pieces, late, amendments, retain, emitted;
-    bool notify, with_sender, until_complete, is_conflated, fire_will, stream, raw;
+    bool notify, with_sender, until_complete, is_conflated, fire_will, stream, raw, is_idempotent;
     const struct trace_context *trace; /* from the HTTP headers; may be NULL */
     uint32_t applied_earlier; /* untilComplete: what earlier attempts add to the last one's count */
     enum value_type value_type; /* if `value` is the value itself; else 0 */

@@ -35,6 +35,8 @@ void api_routes_add_reason(struct bytebuf *out, const struct api_error *failure)
     struct span errmsg = failure->errmsg;
     json_write_open(out, "error", '{');
     json_write_text(out, "code", span_text(error_name(failure->code)));
+    if (request_is_app_code(failure->app_code))
+        json_write_text(out, "app_code", failure->app_code);
     json_write_text(out, "message",
                     errmsg.bytes > 0 ? errmsg : span_text(error_description(failure->code)));
     if (failure->retry_after_ms > 0)
@@ -332,6 +334,7 @@ static const char *encode_request(const struct api_params *params, struct api_me
     request->to = params->session;
     request->filter = params->filter;
     request->affinity = params->affinity;
+    request->is_idempotent = params->is_idempotent;
     request->timeout_ms = (uint32_t)params->timeout_ms;
     if (api_params_have(params, PARAM_SESSION) && api_params_have(params, PARAM_FILTER))
         return "give session or filter, not both";
@@ -400,6 +403,7 @@ void api_routes_collect_part(struct api_parts *parts, const struct message *mess
                              .message = span_text("the responses exceed 16 MiB in total")};
     struct api_error failure = api_routes_error(part.outcome, part.message);
     failure.may_have_run = may_have_run;
+    failure.app_code = part.app_code;
     if (part.outcome == ERROR_OK)
         api_values_add(out, "value", part.type, message->body);
     else
@@ -594,6 +598,7 @@ struct api_error api_routes_error_of(const struct message *reply)
             break;
         failure = api_routes_error(of.response.outcome, of.response.message);
         failure.headers = of.response.headers;
+        failure.app_code = of.response.app_code;
         return failure;
     case KIND_RESULT:
         if (schema_decode(&result_schema, reply->fields, &of.result) != ERROR_OK)
@@ -649,7 +654,8 @@ static const struct api_route routes[] = {
      render_history},
     {"request", false, BIT(PATH),
      BIT(PATH) | BIT(VALUE) | BIT(TYPE) | BIT(TIMEOUT) | BIT(WAIT) | BIT(SESSION) | BIT(FILTER) |
-         BIT(AFFINITY) | BIT(HEADERS) | BIT(STREAM) | BIT(RAW) | BIT(TOTAL_TIMEOUT),
+         BIT(AFFINITY) | BIT(HEADERS) | BIT(STREAM) | BIT(RAW) | BIT(TOTAL_TIMEOUT) |
+         BIT(IDEMPOTENT) | BIT(WINDOW),
      encode_request, render_response},
     {"members", true, 0, 0, api_admin_encode_members, api_admin_render_members},
     {"handlers", true, 0, 0, api_admin_encode_handlers, api_admin_render_handlers},

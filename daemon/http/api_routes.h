@@ -52,6 +52,7 @@ struct api_error {
     uint32_t retry_after_ms; /* 0: not known */
     uint32_t line, column;   /* of a syntax error in a filter; 0: none */
     struct span headers;     /* of a handler's response */
+    struct span app_code;    /* likewise */
 };
 
 /* The responses to a request to a filter. Initially zeroed. */

@@ -6,7 +6,6 @@
 
 #include "daemon/http/api_admin.h"
 #include "daemon/http/http_context.h"
-#include "proto/response_stream.h"
 
 #define IDLE_NS (300 * CLOCK_S_NS)
 #define RETRY_NS (200 * CLOCK_MS_NS)
@@ -228,7 +227,7 @@ void api_sessions_acknowledge(struct api_request *call)
 {
     struct api_stream *stream = &call->stream;
     if (call->session == nullptr ||
-        stream->taken - stream->acknowledged < STREAM_WINDOW_BYTES_DEFAULT / 2)
+        2 * (stream->taken - stream->acknowledged) < call->message.of.request.window)
         return;
     stream->acknowledged = stream->taken;
     if (!local_session_consumed(call->session->local, call->correlation, stream->taken))
@@ -341,10 +340,10 @@ static bool should_retry(const struct api_request *call, enum error code)
 {
     if (call->stream.pieces > 0 || 2 * count_members(call) < call->members)
         return false;
-    bool is_temporary =
-        call->cluster_key[0] != '\0'
-            ? code == ERROR_CLUSTER_REPARTITION || code == ERROR_OUTCOME_UNKNOWN
-            : code == ERROR_NO_HANDLER || code == ERROR_UNHANDLED || code == ERROR_OFFLINE;
+    bool is_temporary = call->cluster_key[0] != '\0'
+                            ? code == ERROR_CLUSTER_REPARTITION || code == ERROR_OUTCOME_UNKNOWN
+                            : code == ERROR_NO_HANDLER || code == ERROR_UNHANDLED ||
+                                  code == ERROR_OFFLINE || code == ERROR_CLUSTER_ROUTING;
     return is_temporary && clock_now_ns() < call->wait_end_ns;
 }
 

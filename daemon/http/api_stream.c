@@ -12,6 +12,8 @@ const char *api_stream_encode(const struct api_params *params, struct request *r
 {
     if (params->raw && api_params_have(params, PARAM_STREAM) && !params->stream)
         return "a raw response is always streamed; omit `stream`";
+    if (!api_stream_is_wanted(params) && api_params_have(params, PARAM_WINDOW))
+        return "window applies to a streamed response; add `stream`";
     if (!api_stream_is_wanted(params))
         return api_params_have(params, PARAM_TOTAL_TIMEOUT)
                    ? "totalTimeout limits a streamed response; add `stream`, or use `timeout`"
@@ -20,7 +22,10 @@ const char *api_stream_encode(const struct api_params *params, struct request *r
         return "the responses to a filter cannot be streamed; omit `stream` and `raw`";
     if (params->total_timeout_ms > UINT32_MAX)
         return "totalTimeout must be at most 49d";
-    request->window = STREAM_WINDOW_BYTES_DEFAULT;
+    if (params->window_bytes > STREAM_WINDOW_BYTES_MAX)
+        return "window must be at most 4194304 bytes";
+    request->window =
+        params->window_bytes == 0 ? STREAM_WINDOW_BYTES_DEFAULT : (uint32_t)params->window_bytes;
     request->total_ms = (uint32_t)params->total_timeout_ms;
     return nullptr;
 }
@@ -138,8 +143,10 @@ void api_stream_fail(struct api_stream *stream, const struct api_params *params,
     bytebuf_reset(&text);
     bytebuf_printf(&text, "the stream is incomplete after %" PRIu64 " pieces: ", stream->pieces);
     bytebuf_append(&text, cause.data, cause.bytes);
-    const struct api_error reason = {
-        .code = error->code, .errmsg = span_of(text.data, text.bytes), .may_have_run = true};
+    const struct api_error reason = {.code = error->code,
+                                     .errmsg = span_of(text.data, text.bytes),
+                                     .may_have_run = true,
+                                     .app_code = error->app_code};
     size_t charged_bytes = open_output(stream);
     add_end(stream, &reason, error->headers);
     held_output_charge(stream->output.capacity - charged_bytes);
