@@ -10,8 +10,8 @@
 
 #include <stdlib.h>
 
-/* The Correlation Data, an error's text, and the names of the three headers. */
-enum { HEADERS_BYTES_MAX = EMIT_HEADERS_BYTES_MAX + TEXT_BYTES_MAX + 256 };
+/* The Correlation Data, an error's text and codes, and the names of the four headers. */
+enum { HEADERS_BYTES_MAX = EMIT_HEADERS_BYTES_MAX + TEXT_BYTES_MAX + 384 };
 
 static_assert((int)EMIT_HEADERS_BYTES_MAX <= (int)REQUEST_HEADERS_BYTES_MAX,
               "the core accepts the user properties of any valid PUBLISH");
@@ -100,6 +100,8 @@ static bool write_response(struct mqtt_session *session, const struct return_add
     if (response->outcome != ERROR_OK)
         mqtt_message_add_header(&writer, MQTT_MESSAGE_ERROR,
                                 span_text(error_name(response->outcome)));
+    if (request_is_app_code(response->app_code))
+        mqtt_message_add_header(&writer, MQTT_MESSAGE_APP_CODE, response->app_code);
     if (response->message.bytes > 0)
         mqtt_message_add_header(&writer, MQTT_MESSAGE_ERROR_TEXT, response->message);
     const struct emit_delivery delivery = {
@@ -110,7 +112,8 @@ static bool write_response(struct mqtt_session *session, const struct return_add
     return mqtt_outbound_write(session, &delivery, response->headers, value);
 }
 
-/* Publishes an error, without its text if the device could not receive it otherwise. */
+/* Publishes an error, without its text, and then its application code, if the device could not
+ * receive it otherwise. */
 static void write_error(struct mqtt_session *session, const struct return_address *address,
                         struct response error)
 {
@@ -120,6 +123,9 @@ static void write_error(struct mqtt_session *session, const struct return_addres
     if (write_response(session, address, &error, none))
         return;
     error.message = none;
+    if (error.app_code.bytes > 0 && write_response(session, address, &error, none))
+        return;
+    error.app_code = none;
     (void)write_response(session, address, &error, none);
 }
 
@@ -171,8 +177,10 @@ void mqtt_calls_on_response(struct mqtt_session *session, const struct message *
         return;
     if (schema_decode(&response_schema, message->fields, &response) != ERROR_OK)
         response = (struct response){.outcome = ERROR_INTERNAL};
-    const struct response error = {
-        .outcome = response.outcome, .message = response.message, .headers = response.headers};
+    const struct response error = {.outcome = response.outcome,
+                                   .message = response.message,
+                                   .headers = response.headers,
+                                   .app_code = response.app_code};
     const struct response success = {.type = response.type, .headers = response.headers};
     if (response.outcome != ERROR_OK)
         write_error(session, &call->address, error);

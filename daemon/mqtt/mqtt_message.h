@@ -19,6 +19,7 @@
 /* The user properties of a response that is an error. */
 #define MQTT_MESSAGE_ERROR "weft-error"
 #define MQTT_MESSAGE_ERROR_TEXT "weft-message"
+#define MQTT_MESSAGE_APP_CODE "weft-app-code"
 
 /* The user property with the number of messages that a client has missed. It is never forwarded. */
 #define MQTT_MESSAGE_MISSED "weft-missed"

@@ -112,6 +112,9 @@ const char *mqtt_requests_on_answer(struct mqtt_session *session, const struct e
         response = (struct response){.outcome = ERROR_REJECTED,
                                      .message = format_error(error, emit->headers, text)};
         payload = (struct span){0};
+        if (mqtt_message_find_header(emit->headers, MQTT_MESSAGE_APP_CODE, &response.app_code) &&
+            !request_is_app_code(response.app_code))
+            return MQTT_MESSAGE_APP_CODE " must have 1 to 64 ASCII letters, digits, _ . and -";
     }
     response.headers = mqtt_message_user_headers(emit->headers, payload,
                                                  session->settings.packet_bytes_max, headers);
