@@ -4,12 +4,38 @@
 
 #include "client/hooks/timing.h"
 
-enum { LINE_EVERY_MS = 10000 };
+enum { PERIOD_MS = 10000 };
+
+/* FNV-1a. A collision only suppresses a line. */
+static uint64_t hash_message(const char *text)
+{
+    uint64_t hash = 0xcbf29ce484222325;
+    for (; *text != '\0'; text++)
+        hash = (hash ^ (unsigned char)*text) * 0x100000001b3;
+    return hash;
+}
+
+/* Returns whether the message may be logged now, and if so records that. */
+static bool admit_line(struct failure_log *failures, const char *errmsg)
+{
+    uint64_t now = timing_now_ms(), hash = hash_message(errmsg);
+    if (failures->begin_ms == 0 || now - failures->begin_ms >= PERIOD_MS) {
+        failures->begin_ms = now;
+        failures->lines = 0;
+    }
+    for (unsigned i = 0; i < failures->lines; i++) {
+        if (failures->hashes[i] == hash)
+            return false;
+    }
+    if (failures->lines == FAILURE_LOG_LINES_MAX)
+        return false;
+    failures->hashes[failures->lines++] = hash;
+    return true;
+}
 
 void failure_log_record(struct failure_log *failures, const char *errmsg)
 {
-    uint64_t now = timing_now_ms();
-    if (failures->logged_ms != 0 && now - failures->logged_ms < LINE_EVERY_MS) {
+    if (!admit_line(failures, errmsg)) {
         failures->suppressed++;
         return;
     }
@@ -18,6 +44,5 @@ void failure_log_record(struct failure_log *failures, const char *errmsg)
     if (failures->suppressed > 0)
         fprintf(stderr, " (and %u more since the last line)", failures->suppressed);
     fputc('\n', stderr);
-    failures->logged_ms = now;
     failures->suppressed = 0;
 }

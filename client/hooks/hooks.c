@@ -49,6 +49,7 @@ struct delivery {
 struct hooks {
     struct weft_client *client;
     struct http_client *http;
+    bool exposes_errors;
     struct list deliveries;
     uint64_t instance, number; /* for ids */
     size_t count;
@@ -99,33 +100,64 @@ static void leave_to_node(struct delivery *delivery)
 
 /* ---- requests ---- */
 
+static void report_overload(struct weft_client *client, uint64_t responder, const char *text)
+{
+    const struct weft_response_options options = {.outcome = WEFT_OVERLOADED, .message = text};
+    (void)weft_respond_with(client, responder, nullptr, &options);
+}
+
+/* Passes a response on to the caller and returns true, if it is valid and meant for the caller.
+ * Formats what the log should say about it, if anything. */
+static bool relay_response(const struct delivery *delivery, const struct http_response *response,
+                           char reason[RESPONSE_SUMMARY_BYTES])
+{
+    bool is_for_caller = webhook_body_response_is_for_caller(response);
+    if (!is_for_caller || webhook_body_response_outcome(response) == WEFT_OVERLOADED)
+        (void)webhook_body_response_summary(response, reason);
+    if (!is_for_caller)
+        return false;
+    const char *errmsg =
+        webhook_body_response_request(delivery->hook->hooks->client, delivery->responder, response);
+    if (errmsg != nullptr)
+        (void)snprintf(reason, RESPONSE_SUMMARY_BYTES, "its response is invalid: %s", errmsg);
+    return errmsg == nullptr;
+}
+
+/* The reason may have a stack trace or an internal address, so it stays in the log by default. */
+static void fail_request(const struct delivery *delivery, const struct http_response *response,
+                         const char *reason)
+{
+    const struct hooks *hooks = delivery->hook->hooks;
+    if (response->is_shed)
+        report_overload(hooks->client, delivery->responder,
+                        "busy: the service cannot respond in the time that is left");
+    else if (webhook_body_response_outcome(response) == WEFT_OVERLOADED)
+        report_overload(hooks->client, delivery->responder,
+                        hooks->exposes_errors ? reason : "busy: the service is unavailable");
+    else
+        (void)weft_fail(hooks->client, delivery->responder,
+                        hooks->exposes_errors ? reason : "the handler failed; see its log");
+}
+
 static void on_request_response(const struct http_response *response, void *user)
 {
     struct delivery *delivery = user;
-    struct weft_client *client = delivery->hook->hooks->client;
-    char reason[RESPONSE_REASON_BYTES] = "";
-    long status = response->outcome == HTTP_RESPONDED ? response->status : 0;
-    if (status / 100 == 2 || status / 100 == 4) {
-        const char *errmsg = webhook_body_response_request(client, delivery->responder, response);
-        if (errmsg != NULL)
-            (void)snprintf(reason, sizeof reason, "its response is invalid: %s", errmsg);
-    } else if (status != 0) {
-        (void)snprintf(reason, sizeof reason, "it responded with status %ld", status);
-    } else {
+    char reason[RESPONSE_SUMMARY_BYTES];
+    bool is_answered = false;
+    reason[0] = '\0';
+    if (response->outcome == HTTP_RESPONDED)
+        is_answered = relay_response(delivery, response, reason);
+    else
         (void)snprintf(reason, sizeof reason, "%s%s", response->errmsg,
                        response->outcome == HTTP_NOT_SENT ? "; the request was not sent" : "");
-    }
     if (reason[0] != '\0')
         failure_log_record(&delivery->hook->failures, reason);
     if (response->is_timed_out) {
         leave_to_node(delivery);
         return;
     }
-    if (response->is_shed)
-        (void)weft_reject(client, delivery->responder,
-                          "busy: the service cannot respond in the time that is left");
-    else if (reason[0] != '\0')
-        (void)weft_fail(client, delivery->responder, reason);
+    if (!is_answered)
+        fail_request(delivery, response, reason);
     delivery_free(delivery);
 }
 
@@ -145,8 +177,8 @@ static void on_request(struct weft_client *client, const struct weft_incoming *i
         http_client_set_trace(delivery->post, span_of(headers.data, headers.bytes));
         return;
     }
-    (void)weft_reject(client, incoming->responder,
-                      "busy: too many requests are queued for the service");
+    report_overload(client, incoming->responder,
+                    "busy: too many requests are queued for the service");
     failure_log_record(&hook->failures, "too many requests are queued for it");
     if (delivery != NULL)
         delivery_free(delivery);
@@ -301,6 +333,7 @@ struct hooks *hooks_new(const struct settings *settings, struct weft_client *cli
         return NULL;
     hooks->client = client;
     hooks->http = http;
+    hooks->exposes_errors = settings->exposes_errors;
     randombytes_buf(&hooks->instance, sizeof hooks->instance);
     weft_watch_cancelled(client, on_cancelled, hooks);
     for (size_t i = 0; i < settings->hooks_count; i++) {

@@ -4,6 +4,7 @@
 #include "client/hooks/http_client.h"
 
 #include <curl/curl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,7 @@
 
 #include "client/hooks/timing.h"
 #include "common/trace_context.h"
+#include "proto/request.h"
 
 enum {
     RECONNECT_MS = 250,
@@ -51,6 +53,7 @@ struct post {
     bool has_waited; /* it found no free slot */
     struct trace_context trace;
     char id[ID_BYTES], refused[HTTP_ERRMSG_BYTES], error[CURL_ERROR_SIZE];
+    char app_code[RESPONSE_APP_CODE_BYTES_MAX + 2]; /* one that is too long stays so */
     char body[];
 };
 
@@ -80,6 +83,19 @@ static size_t on_write(char *data, size_t size, size_t count, void *user)
     post->response = response;
     post->response_bytes += bytes;
     response[post->response_bytes] = '\0';
+    return bytes;
+}
+
+static size_t on_header(char *data, size_t size, size_t count, void *user)
+{
+    static const char name[] = "weft-app-code:";
+    struct post *post = user;
+    size_t bytes = size * count, name_bytes = sizeof name - 1;
+    if (bytes >= name_bytes && strncasecmp(data, name, name_bytes) == 0) {
+        struct span value = span_trimmed(span_of(data + name_bytes, bytes - name_bytes));
+        (void)snprintf(post->app_code, sizeof post->app_code, "%.*s", (int)value.bytes,
+                       (const char *)value.data);
+    }
     return bytes;
 }
 
@@ -153,8 +169,9 @@ static bool add_trace_header(struct post *post, const char *name, const char *va
     return *value == '\0' || add_header(post, line);
 }
 
-/* Signs at send time, because servers reject old timestamps. */
-static bool add_headers(struct post *post)
+/* Signs at send time, because servers reject old timestamps. The deadline is sent as the time left,
+ * which needs no synchronized clocks. */
+static bool add_headers(struct post *post, uint64_t now)
 {
     char signature[SIGNATURE_TEXT_BYTES], line[SIGNATURE_TEXT_BYTES + ID_BYTES];
     uint64_t time_s = (uint64_t)time(NULL);
@@ -163,6 +180,8 @@ static bool add_headers(struct post *post)
     (void)snprintf(line, sizeof line, "webhook-id: %s", post->id);
     bool is_added = add_header(post, line);
     (void)snprintf(line, sizeof line, "webhook-timestamp: %llu", (unsigned long long)time_s);
+    is_added = is_added && add_header(post, line);
+    (void)snprintf(line, sizeof line, "weft-timeout-ms: %" PRIu64, post->end_ms - now);
     is_added = is_added && add_header(post, line);
     (void)snprintf(line, sizeof line, "webhook-signature: %s", signature);
     return is_added && add_header(post, line) &&
@@ -184,6 +203,8 @@ static void set_options(struct post *post)
     curl_easy_setopt(easy, CURLOPT_READDATA, post);
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_write);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, post);
+    curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, on_header);
+    curl_easy_setopt(easy, CURLOPT_HEADERDATA, post);
     curl_easy_setopt(easy, CURLOPT_OPENSOCKETFUNCTION, on_open);
     curl_easy_setopt(easy, CURLOPT_OPENSOCKETDATA, post);
     curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, post->error);
@@ -224,7 +245,7 @@ static void start_transfer(struct post *post, uint64_t now)
     post->error[0] = '\0';
     post->retry_ms = 0;
     post->easy = curl_easy_init();
-    if (post->easy != NULL && add_headers(post)) {
+    if (post->easy != NULL && add_headers(post, now)) {
         post->begin_ms = now;
         set_options(post);
         if (curl_multi_add_handle(post->http->multi, post->easy) == CURLM_OK)
@@ -294,6 +315,7 @@ static void finish_transfer(struct post *post, CURLcode code, uint64_t now)
         curl_easy_getinfo(post->easy, CURLINFO_RETRY_AFTER, &retry_after_s);
         callback.retry_after_s = retry_after_s;
         callback.type = type == NULL ? "" : type;
+        callback.app_code = post->app_code[0] == '\0' ? nullptr : post->app_code;
         complete_post(post, &callback);
     } else if (post->sent > 0) {
         fail_post(post, HTTP_INTERRUPTED, is_timed_out,

@@ -39,9 +39,10 @@ enum http_outcome {
 
 struct http_response {
     enum http_outcome outcome;
-    long status;      /* of HTTP */
-    const char *type; /* Content-Type; "": none */
-    const char *body; /* NUL-terminated; `bytes` excludes the NUL */
+    long status;          /* of HTTP */
+    const char *type;     /* Content-Type; "": none */
+    const char *app_code; /* the header weft-app-code, not validated; NULL: none */
+    const char *body;     /* NUL-terminated; `bytes` excludes the NUL */
     size_t bytes;
     const char *errmsg;    /* if there was no response */
     bool is_timed_out;     /* the deadline ended it: in the queue, while connecting, or later */
@@ -73,9 +74,10 @@ struct http_options {
 struct http_client *http_client_new(const struct http_options *options);
 void http_client_destroy(struct http_client **http);
 
-/* Posts a copy of the JSON body. `id` is the webhook-id, which a retry must reuse. The callback
- * runs once, in http_client_progress. Returns NULL, without a callback, if the target's queue is
- * full or memory is exhausted. */
+/* Posts a copy of the JSON body. `id` is the webhook-id, which a retry must reuse. What is left
+ * of the timeout when the transfer starts is sent as weft-timeout-ms. The callback runs once, in
+ * http_client_progress. Returns NULL, without a callback, if the target's queue is full or memory is
+ * exhausted. */
 struct post *http_client_send(struct http_client *http, struct http_target *target, const char *id,
                               const char *body, uint32_t timeout_ms, http_response_fn *callback,
                               void *user);

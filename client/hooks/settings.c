@@ -210,6 +210,11 @@ static bool read_key(struct parser *parser, const cJSON *item)
     if (strcmp(item->string, "hooks") == 0)
         return read_each(parser, item, cJSON_IsObject(item), "{ \"request cart\": \"URL\", .. }",
                          read_hook);
+    if (strcmp(item->string, "expose_errors") == 0) {
+        parser->settings->exposes_errors = cJSON_IsTrue(item);
+        return cJSON_IsBool(item) ||
+               fail(parser, item->string, "'expose_errors' must be true or false");
+    }
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         if (strcmp(item->string, texts[i].name) != 0)
             continue;
@@ -221,7 +226,7 @@ static bool read_key(struct parser *parser, const cJSON *item)
     }
     return fail(parser, item->string,
                 "unknown key '%s'; valid keys: servers, mesh, principal, password_file, key_file, "
-                "server_keys, authorities, sign_file, networks, hooks",
+                "server_keys, authorities, sign_file, networks, expose_errors, hooks",
                 item->string);
 }
 

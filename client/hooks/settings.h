@@ -34,6 +34,7 @@ struct settings {
     const char *servers, *mesh, *principal, *password_file, *key_file, *server_keys;
     const char *ca_file; /* of https and wss servers; NULL: those of the system */
     const char *sign_file;
+    bool exposes_errors; /* callers receive the reason of an unexpected failure */
     struct signature_secrets secrets;
     struct network networks[SETTINGS_NETWORKS_MAX];
     size_t networks_count;

@@ -11,6 +11,7 @@
 #include "client/hooks/envelope_body.h"
 #include "client/weft_requests.h"
 #include "common/units.h"
+#include "proto/request.h"
 #include "proto/value.h"
 
 enum {
@@ -308,6 +309,49 @@ const char *webhook_body_response_reason(const struct http_response *response,
     return text;
 }
 
+const char *webhook_body_response_summary(const struct http_response *response,
+                                          char text[RESPONSE_SUMMARY_BYTES])
+{
+    size_t used = (size_t)snprintf(text, RESPONSE_SUMMARY_BYTES, "it responded with status %ld",
+                                   response->status);
+    struct span body = span_truncated(span_trimmed(span_text(text_of(response))),
+                                      RESPONSE_SUMMARY_BYTES - used - sizeof ": ");
+    if (body.bytes == 0 || !span_is_text(body))
+        return text;
+    (void)snprintf(text + used, RESPONSE_SUMMARY_BYTES - used, ": %.*s", (int)body.bytes,
+                   (const char *)body.data);
+    for (char *at = text; *at != '\0'; at++) { /* it may quote a caller, who could forge lines */
+        if ((unsigned char)*at < ' ' || *at == '\x7f')
+            *at = ' ';
+    }
+    return text;
+}
+
+enum weft_error webhook_body_response_outcome(const struct http_response *response)
+{
+    if (response->status == 429 || response->status == 503)
+        return WEFT_OVERLOADED;
+    if (response->status / 100 == 4)
+        return WEFT_REJECTED;
+    return response->status / 100 == 2 ? WEFT_OK : WEFT_HANDLER_ERROR;
+}
+
+bool webhook_body_response_is_for_caller(const struct http_response *response)
+{
+    long class = response->status / 100;
+    return class == 2 || class == 4 ||
+           (class == 5 && response->status != 503 && response->app_code != nullptr);
+}
+
+/* Returns the options of an answer, without its message and headers. */
+static struct weft_response_options options_of(const struct http_response *response)
+{
+    struct weft_response_options options = {.outcome = webhook_body_response_outcome(response)};
+    if (options.outcome == WEFT_REJECTED || options.outcome == WEFT_HANDLER_ERROR)
+        weft_set_app_code(&options, response->app_code);
+    return options;
+}
+
 /* Returns NULL if an answer was sent or is no longer needed, or else why it failed. */
 static const char *explain_answer(struct weft_client *client, enum weft_error error)
 {
@@ -325,14 +369,14 @@ static const char *answer_with_envelope(struct weft_client *client, uint64_t res
     const char *text = text_of(response);
     const char *errmsg = envelope_body_parse(
         &envelope, span_of(text, response->bytes - (size_t)(text - response->body)));
-    struct weft_response_options options = {.headers = envelope.headers,
-                                            .headers_count = envelope.headers_count};
+    struct weft_response_options options = options_of(response);
+    options.headers = envelope.headers;
+    options.headers_count = envelope.headers_count;
     if (response->status >= 400) {
         const struct http_response rejection = {
             .status = response->status,
             .type = "",
             .body = envelope.value.type == WEFT_STRING ? envelope.value.data : ""};
-        options.outcome = WEFT_REJECTED;
         options.message = webhook_body_response_reason(&rejection, reason);
     }
     if (errmsg == NULL)
@@ -347,13 +391,17 @@ const char *webhook_body_response_request(struct weft_client *client, uint64_t r
                                           const struct http_response *response)
 {
     char reason[RESPONSE_REASON_BYTES];
+    if (response->app_code != nullptr && !request_is_app_code(span_text(response->app_code)))
+        return "weft-app-code must have 1 to 64 ASCII letters, digits, _ . and -";
     if (envelope_body_has_type(response->type))
         return answer_with_envelope(client, responder, response);
     if (response->status < 400) {
         struct weft_value value = webhook_body_response_value(response);
         return explain_answer(client, weft_respond(client, responder, &value));
     }
-    (void)weft_reject(client, responder, webhook_body_response_reason(response, reason));
+    struct weft_response_options options = options_of(response);
+    options.message = webhook_body_response_reason(response, reason);
+    (void)weft_respond_with(client, responder, nullptr, &options);
     return NULL;
 }
 

@@ -41,8 +41,16 @@ uint32_t webhook_body_response_retry_ms(const struct http_response *response, ui
 /* Returns a 2xx response's body as a value that points into it: JSON, unless typed otherwise. */
 struct weft_value webhook_body_response_value(const struct http_response *response);
 
-/* Answers a request with a response whose status is 2xx, or 4xx for a rejection. Returns NULL, or
- * why the response is invalid; the caller must then fail the request. */
+/* Returns what a response means for a request: WEFT_OK, WEFT_REJECTED, WEFT_OVERLOADED, or
+ * WEFT_HANDLER_ERROR. */
+enum weft_error webhook_body_response_outcome(const struct http_response *response);
+
+/* Returns whether the body of a response is meant for the request's caller. That of a 5xx may be a
+ * stack trace, unless the server has marked it as deliberate with an application code. */
+bool webhook_body_response_is_for_caller(const struct http_response *response);
+
+/* Answers a request with such a response. Returns NULL, or why the response is invalid; the caller
+ * must then fail the request. */
 const char *webhook_body_response_request(struct weft_client *client, uint64_t responder,
                                           const struct http_response *response);
 
@@ -50,6 +58,11 @@ const char *webhook_body_response_request(struct weft_client *client, uint64_t r
 enum { RESPONSE_REASON_BYTES = 1025 };
 const char *webhook_body_response_reason(const struct http_response *response,
                                          char text[RESPONSE_REASON_BYTES]);
+
+/* Formats the status and the beginning of the body as one line of valid text, for the log. */
+enum { RESPONSE_SUMMARY_BYTES = 4096 };
+const char *webhook_body_response_summary(const struct http_response *response,
+                                          char text[RESPONSE_SUMMARY_BYTES]);
 
 /* Applies the server's decision to a login. Returns NULL, or an error message if the response is
  * invalid; the login is then denied, temporarily after a server error. */

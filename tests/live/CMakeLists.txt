@@ -58,7 +58,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       clients_library_examples clients_library_retry clients_library_workers clients_react
       cluster_lossy_links cluster_membership control_filter_commands delivery_conflation
       delivery_fanout examples_chat examples_documents examples_opentelemetry
-      examples_quickstart examples_shop
+      examples_go_service examples_quickstart examples_shop
       http_clients http_events http_examples http_openapi integrations_accounts integrations_archive
       integrations_accounts_service
       integrations_bridge limits_allocations limits_instructions limits_memory logins_browser_tokens

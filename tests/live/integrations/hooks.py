@@ -36,7 +36,8 @@ def answers_become_those_of_a_handler(mesh):
         "/no": (422, "text/plain", "no tea left"), "/page": (404, "text/html", "<h1>?</h1>"),
         "/wrong": (200, "text/html", "<h1>maintenance</h1>"), "/broken": (500, "text/plain", "x"),
         "/moved": (302, "text/plain", "")}
-    serve(mesh, shop, a, {f"request {path[1:]}": path for path in shop.answers})
+    serve(mesh, shop, a, {f"request {path[1:]}": path for path in shop.answers},
+          expose_errors=True)
     for path, wanted, said in (
             ("json", "OK", '{"eur":12345678901234567890}'), ("php", "OK", "[1]"),
             ("text", "OK", "hello"), ("picture", "OK", "iVBORwA="), ("nothing", "OK", ""),
@@ -147,14 +148,14 @@ def a_deadline_is_left_to_the_node(mesh):
     with socket.create_server(("127.0.0.1", 0)) as mute:
         asyncio.run(run(serve(mesh, shop, relay, {
             "request response": "/slow", "request queued": "/slow", "request fast": "/fast",
-            "request handshake": "https://%s:%d/" % mute.getsockname()})))
+            "request handshake": "https://%s:%d/" % mute.getsockname()}, expose_errors=True)))
 
 
 def a_shop_that_starts_late_is_reached(mesh):
     a = mesh.start("a")
     shop = open_shop(mesh, starts_late=True)
     shop.answers = {"/cart": (200, "application/json", "7")}
-    serve(mesh, shop, a, {"request cart": "/cart"})
+    serve(mesh, shop, a, {"request cart": "/cart"}, expose_errors=True)
     problems = mesh.ctl(a, "-t", "1s", "req", "cart", code=1)[1]
     check("HANDLER_ERROR" in problems and "not sent" in problems, problems)
     threading.Timer(1, shop.start).start()
@@ -162,7 +163,7 @@ def a_shop_that_starts_late_is_reached(mesh):
     check(len(shop.posts) == 1, "it was posted once")
 
 
-def a_shop_gets_64_at_a_time_and_too_many_are_rejected(mesh):
+def a_shop_gets_64_at_a_time_and_too_many_are_an_overload(mesh):
     need("python3")
     a = mesh.start("a")
     shop, gate = open_shop(mesh), threading.Event()
@@ -182,7 +183,7 @@ def a_shop_gets_64_at_a_time_and_too_many_are_rejected(mesh):
             return await asyncio.gather(*calls, return_exceptions=True)
 
     refused = [outcome for outcome in asyncio.run(run()) if outcome != 7]
-    check(len(refused) == 12 and all(why.code == weft.Code.REJECTED and "busy" in str(why)
+    check(len(refused) == 12 and all(why.code == weft.Code.OVERLOADED and "busy" in str(why)
                                      for why in refused), f"{refused}")
     check(len({post["value"] for post in shop.posted("/cart")}) == len(shop.posts) == 1088, "once")
 
@@ -199,7 +200,7 @@ def a_certificate_proves_the_shop(mesh):
                                ("misnamed", misnamed, {"authorities": pair.certificate}),
                                ("good", shop, {"authorities": pair.certificate})):
         url = "https://%s:%d/cart" % server.server_address
-        serve(mesh, server, a, {f"request {path}": url}, **keys)
+        serve(mesh, server, a, {f"request {path}": url}, expose_errors=True, **keys)
         out, why = mesh.ctl(a, "req", path, code=None)
         check(out == "7\n" if path == "good" else "certificate" in why and "not sent" in why,
               f"{path}: {out}{why}")
@@ -423,7 +424,7 @@ def private_addresses_need_an_entry(mesh):
                                 (f"http://{PUBLIC}:{shop.port}/cart", [], "use https://"),
                                 (f"HTTP://{PUBLIC}:{shop.port}/cart", [], "use https://"),
                                 (own, ["10.0.0.0/8"], None)):
-        hooks = serve(mesh, shop, a, {"request cart": url}, networks=networks)
+        hooks = serve(mesh, shop, a, {"request cart": url}, networks=networks, expose_errors=True)
         out, why = mesh.ctl(a, "req", "cart", code=None)
         check(out == "7\n" if said is None else said in why and said in hooks.log(), f"{out}{why}")
         check(len(shop.posts) == (said is None), "nothing goes there")
@@ -445,6 +446,7 @@ def mistakes_are_named(mesh):
             ({"hooks": {"request cart": "https://a:b@shop/cart"}}, "must not contain a user"),
             ({"networks": ["10.0.0.0/8", "169.254.0.0/16"]}, "unusable network '169.254.0.0/16'"),
             ({"networks": "10.0.0.0/8"}, "must be a list"), ({"servers": 7}, "must be a string"),
+            ({"expose_errors": "yes"}, "true or false"),
             ({"sign_file": path + "-"}, "--new-secret"),
             ({"sign_file": path}, "accessible by others")):
         with open(path, "w", encoding="utf-8") as file:
@@ -459,7 +461,7 @@ if __name__ == "__main__":
     need_hooks()
     run_tests([answers_become_those_of_a_handler, a_request_is_posted_at_most_once,
                a_deadline_is_left_to_the_node, a_shop_that_starts_late_is_reached,
-               a_shop_gets_64_at_a_time_and_too_many_are_rejected, a_certificate_proves_the_shop,
+               a_shop_gets_64_at_a_time_and_too_many_are_an_overload, a_certificate_proves_the_shop,
                logins_are_decided, claims_of_a_login_come_back_in_requests,
                missing_topics_are_told_until_they_are_taken,
                a_slow_dns_name_stalls_no_other_hook, one_of_two_is_killed_or_stops,

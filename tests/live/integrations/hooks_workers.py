@@ -45,7 +45,7 @@ def headers_and_keys_are_in_the_signed_body(mesh: Mesh) -> None:
         "/no": (409, ENVELOPE, '{"value":"sold out","headers":{"retry":"5"}}'),
         "/forged": (200, ENVELOPE, '{"headers":{"weft-error":"x"}}'), "/bad": (200, ENVELOPE, "7")}
     serve(mesh, shop, a, {f"request {path[1:]}": path for path in shop.answers} |
-          {"request own": {"url": "/cart", "sticky": True}})
+          {"request own": {"url": "/cart", "sticky": True}}, expose_errors=True)
     sent = [["traceparent", TRACE], ["tracestate", "a=1"], ["cookie", 'é"'], ["cookie", ""]]
     reply = request(a, "cart", headers=sent, affinity="ada")
     check(reply == {"value": "ok", "headers": sent}, reply)
@@ -124,7 +124,7 @@ def a_post_with_too_little_time_left_is_not_sent(mesh: Mesh) -> None:
     request(a, "ping")  # weft-hooks has read both
     gate.set()
     check(all(call.result() == {"value": 7} for call in (*running, patient)), hooks.log())
-    check(late.result()["error"]["code"] in ("REJECTED", "TIMEOUT"), late.result())
+    check(late.result()["error"]["code"] in ("OVERLOADED", "TIMEOUT"), late.result())
     check("late" not in [post["value"] for post in shop.posted("/cart")], "it was not posted")
 
 
