@@ -203,9 +203,9 @@ WEFT_EXPORT enum weft_error weft_respond_with(struct weft_client *client, uint64
  * last *_wait call returned. They are valid for as long as that request, response or part. */
 WEFT_EXPORT struct weft_rows weft_received_headers(const struct weft_client *client);
 
-/* Returns the application's code of an error, or "" if it has none; never NULL. In a callback, it is
- * that of the response, part or end of a stream that it has received. Outside of callbacks, it is
- * that of the client's last *_wait call. It is valid for as long as that result. */
+/* Returns the application's code of an error, or "" if it has none; never NULL. In a callback, it
+ * is that of the response, part or end of a stream that it has received. Outside of callbacks, it
+ * is that of the client's last *_wait call. It is valid for as long as that result. */
 WEFT_EXPORT const char *weft_received_app_code(const struct weft_client *client);
 
 /* Returns the affinity key of the request, inside a handler's callback; empty if it has none. The

@@ -546,7 +546,7 @@ static enum weft_error answer_command(const struct reply *reply, struct task *ta
     size_t bytes = job->output_bytes;
     bytes -= bytes > 0 && job->output[bytes - 1] == '\n';
     value = weft_string_of(job->output, bytes);
-    /* A status that no crash produces, because two of the outcomes promise that nothing was done. */
+    /* No crash produces this status; two of the outcomes promise that nothing was done. */
     if (reply->outcome != WEFT_OK && WIFEXITED(job->status) &&
         WEXITSTATUS(job->status) == EX_DATAERR)
         return send_error(reply, task->call->responder, &value);

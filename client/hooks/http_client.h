@@ -76,8 +76,8 @@ void http_client_destroy(struct http_client **http);
 
 /* Posts a copy of the JSON body. `id` is the webhook-id, which a retry must reuse. What is left
  * of the timeout when the transfer starts is sent as weft-timeout-ms. The callback runs once, in
- * http_client_progress. Returns NULL, without a callback, if the target's queue is full or memory is
- * exhausted. */
+ * http_client_progress. Returns NULL, without a callback, if the target's queue is full or memory
+ * is exhausted. */
 struct post *http_client_send(struct http_client *http, struct http_target *target, const char *id,
                               const char *body, uint32_t timeout_ms, http_response_fn *callback,
                               void *user);

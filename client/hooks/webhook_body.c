@@ -338,9 +338,9 @@ enum weft_error webhook_body_response_outcome(const struct http_response *respon
 
 bool webhook_body_response_is_for_caller(const struct http_response *response)
 {
-    long class = response->status / 100;
-    return class == 2 || class == 4 ||
-           (class == 5 && response->status != 503 && response->app_code != nullptr);
+    long hundreds = response->status / 100;
+    return hundreds == 2 || hundreds == 4 ||
+           (hundreds == 5 && response->status != 503 && response->app_code != nullptr);
 }
 
 /* Returns the options of an answer, without its message and headers. */

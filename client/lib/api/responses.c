@@ -130,7 +130,7 @@ enum weft_error weft_respond(struct weft_client *client, uint64_t responder,
 
 static const struct weft_response_options response_defaults;
 
-/* Sets the outcome of a response, and an error's message and code. Sets the last error on failure. */
+/* Sets the outcome, and an error's message and code. Sets the last error on failure. */
 static enum weft_error set_outcome(const struct weft_client *client, struct response *response,
                                    const struct weft_response_options *options)
 {

@@ -22,8 +22,8 @@ def older_nodes_pass_codes_on(mesh: Mesh, release: Any) -> None:
             wanted = "REJECTED" if node is old and name == "old" else "OVERLOADED"
             check((got["outcome"], got["message"]) == (wanted, "full"), f"{name}: {got}")
     for path, wanted in ("stock/new", ("REJECTED", "no tea")), ("busy/new", ("OVERLOADED", "full")):
-        done = subprocess.run([f"{release.programs}/weftctl", "-s", new.clients, "-o", "json", "req",
-                               path], capture_output=True, timeout=LIMIT_S, check=False)
+        done = subprocess.run([f"{release.programs}/weftctl", "-s", new.clients, "-o", "json",
+                               "req", path], capture_output=True, timeout=LIMIT_S, check=False)
         got = json.loads(done.stdout)
         check((got["outcome"], got["message"]) == wanted, f"an older library: {got}")
 

@@ -60,7 +60,7 @@ def orders_pass_through_go(mesh: Mesh) -> None:
     check(100 < seen[0].timeout <= 300, f"so does the deadline: {seen[0].timeout}")
     check(error_of("tea", 0)[:2] == ("REJECTED", "BAD_ORDER"), "its own code")
     check(error_of("cake") == ("HANDLER_ERROR", "OUT_OF_STOCK", "no cake left"), "a passed-on one")
-    check(error_of("secret") == ("HANDLER_ERROR", None, "the handler failed; see its log"), "hidden")
+    check(error_of("secret") == ("HANDLER_ERROR", None, "the handler failed; see its log"), "text")
     hooks.wait_log('looking up "secret": REJECTED: the password is tea')
     try:
         urllib.request.urlopen(url, b"{}", 60).close()
