@@ -41,6 +41,7 @@ nav:
       - guides/javascript.md
       - guides/react.md
       - guides/python.md
+      - guides/python-sync.md
       - guides/clients.md
       - guides/testing.md
       - guides/c.md

@@ -3,7 +3,6 @@
     python3 worker.py [SERVER]"""
 
 import asyncio
-import signal
 import sys
 from collections.abc import AsyncIterator
 
@@ -31,15 +30,12 @@ async def main(server: str) -> None:
                 cents = CENTS[item]
             yield cents - discount
 
-    stopped = asyncio.Event()
-    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopped.set)
     async with weft.Client(server, around_request=around_request,
                            around_handler=around_handler) as client:
         await client.handle("discount", lambda _: 10)
         await client.handle("prices", prices)
         print("serving prices", flush=True)
-        await stopped.wait()
-        await client.shutdown()
+        await client.serve_forever()
 
 
 asyncio.run(main(sys.argv[1] if len(sys.argv) > 1 else "ws://127.0.0.1:8310"))

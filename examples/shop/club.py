@@ -37,7 +37,7 @@ async def main() -> None:
         for shop, about in SHOPS.items():
             await mesh.set(f"{shop}/channels/club/title", about["club"])
             await mesh.handle(f"{shop}/club", change)
-        await mesh.wait_closed()
+        await mesh.serve_forever()
 
 
 asyncio.run(main())

@@ -72,7 +72,7 @@ async def main() -> None:
             await mesh.subscribe(f"{shop}/prices/+", orders.note_price)
             await mesh.handle(f"{shop}/buy", orders.buy, properties="$Principal")
             await mesh.handle(f"{shop}/deliver", orders.deliver, properties="$Principal")
-        await mesh.wait_closed()
+        await mesh.serve_forever()
 
 
 asyncio.run(main())

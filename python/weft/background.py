@@ -14,13 +14,13 @@ from __future__ import annotations
 
 import asyncio
 import atexit
+import importlib
 import inspect
 import os
 import selectors
 import socket
 import sys
 import threading
-from _queue import SimpleQueue  # type: ignore[import]  # gevent replaces that of `queue`
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator
 from contextlib import suppress
 from contextvars import Context, ContextVar, copy_context
@@ -33,6 +33,8 @@ from .numbers import Code
 
 Result = TypeVar("Result")
 Work = Callable[[], Coroutine[Any, Any, Result]]
+
+SimpleQueue = importlib.import_module("_queue").SimpleQueue  # gevent replaces that of `queue`
 
 IDLE_WORKERS_MAX = 16  # further threads end with their callback
 

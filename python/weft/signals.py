@@ -32,7 +32,7 @@ def on_stop_signal(stop: Callable[[], object]) -> Iterator[None]:
     nothing in other threads, which cannot receive signals, and leaves an ignored signal ignored."""
     key = object()
     try:
-        for number in signal.SIGTERM, signal.SIGINT:
+        for number in signal.SIGINT, signal.SIGTERM:
             if threading.current_thread() is threading.main_thread():
                 _waiting[key] = stop
                 if signal.getsignal(number) not in (_stop_all, signal.SIG_IGN, None):

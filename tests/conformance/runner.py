@@ -43,7 +43,12 @@ def write_request(request: weft.Request) -> dict:
 
 
 def write_error(why: weft.Error) -> dict:
-    return {"error": str(why.code), "text": why.text, "may_have_run": why.may_have_run}
+    return {"error": str(why.code), "text": why.text, "may_have_run": why.may_have_run,
+            **write_app_code(why)}
+
+
+def write_app_code(failure: weft.Error | weft.Part) -> dict:
+    return {} if failure.app_code is None else {"app_code": failure.app_code}
 
 
 class Printer(asyncio.Queue):
@@ -110,9 +115,15 @@ class Runner:
             if answer == "never":
                 await asyncio.Event().wait()
             if "reject" in answer:
-                raise weft.Reject(answer["reject"])
+                raise weft.Reject(answer["reject"], app_code=answer.get("app_code"))
             if "fail" in answer:
-                raise RuntimeError(answer["fail"])
+                raise weft.Fail(answer["fail"], app_code=answer.get("app_code"))
+            if "overloaded" in answer:
+                raise weft.Overloaded(answer["overloaded"])
+            if "throw" in answer:
+                raise RuntimeError(answer["throw"])
+            if "forward" in answer:
+                return await client.weft.request(answer["forward"], request.value)
             return read(answer["value"])
 
         async def generate(request):
@@ -126,9 +137,9 @@ class Runner:
                 if end == "never":
                     await asyncio.Event().wait()
                 if end == "fail":
-                    raise RuntimeError("no paper")
+                    raise weft.Fail("no paper")
                 if end == "reject":
-                    raise weft.Reject("out of stock")
+                    raise weft.Reject("out of stock", app_code=answer.get("app_code"))
             finally:
                 client.open_streams -= 1
 
@@ -153,7 +164,7 @@ class Runner:
             stream = client.weft.stream(
                 step["path"], read(step["value"]), to=to, timeout=step.get("timeout_ms", 0) / 1000,
                 total_timeout=step.get("total_timeout_ms", 0) / 1000,
-                is_idempotent=step.get("idempotent", False),
+                idempotent=step.get("idempotent", False),
                 **{key: step[key] for key in ("window",) if key in step})
             async for piece in stream:
                 pieces.append(write(piece))
@@ -170,8 +181,9 @@ class Runner:
         result = await client.weft.request_matching(step["filter"], step["path"],
                                                     read(step["value"]))
         return {"sent": result.sent, "parts": [
-            {"session": str(part.session), **({"value": write(part.value)} if part.code == 0 else
-                                              {"error": str(part.code)})} for part in result.parts]}
+            {"session": str(part.session), **write_app_code(part),
+             **({"value": write(part.value)} if part.code == 0 else {"error": str(part.code)})}
+            for part in result.parts]}
 
     async def set(self, client, step):
         expected = {"if_value": read(step["if_value"])} if "if_value" in step else {}

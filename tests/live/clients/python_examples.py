@@ -102,6 +102,10 @@ def the_worker_stops_on_sigterm(mesh):
     check(mesh.ctl(a, "req", "--wait", "20s", "jobs", "1")[0] == "done\n", "it answers")
     worker.signal(signal.SIGTERM)
     check(printed(worker) == "finished\n", "it shuts down")
+    worker = run(mesh, {"worker": program}, "worker")
+    mesh.ctl(a, "req", "--wait", "20s", "jobs", "1")
+    mesh.ctl(a, "session", "close", "--filter", "$ClientType is 'python'", "--yes")
+    check(worker.wait_exit() == 1 and "weft.errors.Closed" in worker.log(), worker.log())
 
 
 def the_examples_of_handlers_run(mesh):
@@ -110,6 +114,7 @@ def the_examples_of_handlers_run(mesh):
     for heading, expected in (("Concurrency", "['report 0', 'report 1', 'report 2']\n"),
                               ("Affinity and headers", "tea for ada {'language': 'fr'}\n"),
                               ("Streams", "{'row': 0}\n{'row': 1}\n{'row': 2}\n"),
+                              ("Errors in handlers", "REJECTED OUT_OF_STOCK tea is sold out\n"),
                               ("Canary releases", ""), ("Hooks", "orders served for acme\n")):
         program = section(heading, a.clients)
         program = program.replace("principal='ada', credentials='open sesame'", "")

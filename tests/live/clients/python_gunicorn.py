@@ -2,6 +2,7 @@
 
 import importlib.util
 import os
+import re
 import signal
 import sys
 import threading
@@ -62,7 +63,7 @@ def serve(mesh, calls, *words, prelude=""):
         check(get("/stream") == "ab", "a worker streams from its own handler")
         server.signal(signal.SIGTERM)
         check(server.wait_exit() == 0, server.log())
-        check(all("[INFO]" in line for line in server.log().splitlines()), server.log())
+        check(not re.search("Traceback|Task|ERROR|confirmed", server.log()), server.log())
         wait_until(lambda: len(client.list_sessions().rows) == 1, "all its sessions are closed")
     return senders
 
@@ -85,8 +86,7 @@ def also_if_gevent_patches_after_the_fork(mesh):
 
 def and_before_it(mesh):
     serve(mesh, 4, "--preload", "-k", "gevent",
-          prelude="import warnings; warnings.simplefilter('ignore')  # gunicorn has imported ssl\n"
-                  "import gevent.monkey; gevent.monkey.patch_all()")
+          prelude="import gevent.monkey; gevent.monkey.patch_all()")
 
 
 if __name__ == "__main__":
