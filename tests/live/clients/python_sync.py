@@ -63,7 +63,7 @@ def threads_share_a_session_and_handlers_run_in_parallel(mesh):
         caller = connect(node)  # all threads make its first call
         senders = set(pool.map(lambda _: caller.request("who", idempotent=True), range(4)))
         check(senders == {str(caller.session)}, f"one session: {senders}")
-        del caller
+        caller = None
         gc.collect()
         wait_until(lambda: len(worker.list_sessions().rows) == 1, "a dropped client closes")
     fails(Code.SESSION_CLOSED, worker.request, "who")
