@@ -31,7 +31,10 @@ def main():
     if why is not None:
         print(f"SKIPPED: {why}")
         return SKIPPED
-    shutil.copytree(ROOT / "web/client", tools / "node_modules/weft-client", dirs_exist_ok=True)
+    package = tools / "node_modules/weft-client"  # as npm installs it from a git URL
+    shutil.rmtree(package, ignore_errors=True)
+    shutil.copytree(ROOT / "web/client", package / "web/client")
+    shutil.copy(ROOT / "package.json", package)
     chat = [shutil.copy(path, tools) for path in (ROOT / "examples/chat").glob("*.tsx")]
     bridge = [shutil.copy(path, tools / "bridge") for path in ROOT.glob("examples/bridge/*.mjs")]
     traced = [shutil.copy(path, tools / "opentelemetry")
@@ -42,6 +45,9 @@ def main():
         [programs / "tsc", "--allowJs", "--checkJs", "--strict", "--noEmit", "--target", "es2022",
          "--module", "nodenext", "--typeRoots", tools / "node_modules/@types", "--types", "node",
          *FOR_NODE],
+        [programs / "tsc", "--allowJs", "--checkJs", "--strict", "--noEmit", "--module", "nodenext",
+         "--typeRoots", tools / "node_modules/@types", "--types", "node", "web/client/testing.mjs",
+         tools / "testing.ts"],
         [programs / "tsc", "--allowJs", "--checkJs", "--strict", "--noEmit", "--target", "es2022",
          "--module", "nodenext", "--skipLibCheck", *bridge],
         [programs / "tsc", "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext",

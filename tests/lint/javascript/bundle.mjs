@@ -3,7 +3,7 @@
 //
 // Usage: node bundle.mjs CLIENT, in a folder with webpack.
 import { execFileSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import webpack from 'webpack';
@@ -29,6 +29,7 @@ function bundle(target) {
     });
 }
 
-await bundle('web');
+const page = readFileSync(await bundle('web'), 'utf8');
+if (page.includes('WEFT_BIN')) throw new Error("a page's bundle has the helper for tests");
 const found = execFileSync(process.execPath, [await bundle('node26')], { encoding: 'utf8' });
 if (found !== 'function\n') throw new Error(`a server's bundle does not load: ${found}`);
