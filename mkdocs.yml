@@ -39,6 +39,7 @@ nav:
       - concepts/backpressure.md
   - Guides:
       - guides/javascript.md
+      - guides/typescript.md
       - guides/react.md
       - guides/python.md
       - guides/python-sync.md

@@ -16,7 +16,5 @@ await weft.handle('orders', async (items: string[]) => {
 });
 console.log('serving orders');
 
-process.once('SIGTERM', async () => {
-    await weft.shutdown();
-    await sdk.shutdown(); // exports the last spans
-});
+process.once('SIGTERM', () => weft.shutdown());
+await weft.serveForever().finally(() => sdk.shutdown()); // exports the last spans

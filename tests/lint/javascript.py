@@ -7,6 +7,7 @@ build folder. Without npm or its registry the check is skipped.
 
 import argparse
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -20,6 +21,16 @@ FOR_NODE = ["web/make_openapi.mjs", "examples/hooks/ship.mjs", "examples/hooks/s
             "bench/peers/drivers/driver.mjs"]
 TYPES = ["tests/web/types.ts", "tests/web/types.paths.ts"]
 SKIPPED = 77
+
+
+def save_guide(folder):
+    """Writes the files of the TypeScript guide, and returns their paths."""
+    page = (ROOT / "docs/guides/typescript.md").read_text(encoding="utf-8")
+    files = dict(re.findall(r"Save this as `(\S+)`:\s+```ts\n(.*?)```", page, re.DOTALL))
+    assert files, "the guide has no files"
+    for name, text in files.items():
+        (folder / name).write_text(text, encoding="utf-8")
+    return [folder / name for name in files]
 
 
 def main():
@@ -47,7 +58,7 @@ def main():
          *FOR_NODE],
         [programs / "tsc", "--allowJs", "--checkJs", "--strict", "--noEmit", "--module", "nodenext",
          "--typeRoots", tools / "node_modules/@types", "--types", "node", "web/client/testing.mjs",
-         tools / "testing.ts"],
+         "--allowImportingTsExtensions", tools / "testing.ts", *save_guide(tools)],
         [programs / "tsc", "--allowJs", "--checkJs", "--strict", "--noEmit", "--target", "es2022",
          "--module", "nodenext", "--skipLibCheck", *bridge],
         [programs / "tsc", "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext",

@@ -54,7 +54,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
     WITHOUT bench_emit bench_peers bench_weftbench clients_browser clients_javascript
       clients_javascript_emit clients_javascript_logins clients_javascript_package
       clients_javascript_rooms clients_javascript_storage clients_javascript_streams
-      clients_library_deltas
+      clients_javascript_testing clients_library_deltas
       clients_library_examples clients_library_retry clients_library_workers clients_react
       cluster_lossy_links cluster_membership control_filter_commands delivery_conflation
       delivery_fanout examples_chat examples_documents examples_opentelemetry

@@ -1,8 +1,8 @@
-// javascript_package.mjs - what `npm pack` makes of the JavaScript client runs the examples of its
-// guide, in a folder outside this repository.
+// javascript_package.mjs - npm installs the JavaScript client from a git URL and from its release
+// package, outside this repository. The examples of its guide run there.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -17,24 +17,73 @@ async function run(program, words, folder) {
 
 await run('npm', ['--version']).catch(() => skip('npm is not installed'));
 
-await withMesh(async mesh => {
-    const node = await mesh.start('a'), packages = join(mesh.folder, 'node_modules');
-    const { version } = JSON.parse(readFileSync(join(CLIENT, 'package.json')));
+const manifest = folder => JSON.parse(readFileSync(join(folder, 'package.json')));
+
+function checkManifests() {
+    const top = manifest(ROOT), own = manifest(CLIENT);
     const project = readFileSync(join(ROOT, 'CMakeLists.txt'), 'utf8');
-    assert.equal(version, project.match(/project\(weft VERSION (\S+)/)[1], 'the same as weftd');
+    assert.equal(own.version, project.match(/project\(weft VERSION (\S+)/)[1], 'the same as weftd');
+    for (const key of ['name', 'version', 'exports', 'types', 'engines', 'peerDependencies',
+        'peerDependenciesMeta'])
+        assert.equal(JSON.stringify(top[key]).replaceAll('./web/client/', './'),
+            JSON.stringify(own[key]), `both package.json have the same ${key}`);
+}
 
+/** Commits a part of the sources, which need not be in git themselves. Returns the URL. */
+async function commitSources(folder) {
+    for (const name of ['package.json', '.gitignore', 'LICENSE', 'web', 'proto'])
+        cpSync(join(ROOT, name), join(folder, name), { recursive: true });
+    await run('sh', ['-c', 'git init -q && git add -A && git -c user.name=test '
+        + '-c user.email=test@example.org -c commit.gpgsign=false commit -qm test'], folder);
+    return `git+file://${folder}`;
+}
+
+async function install(source, folder) {
+    const installed = join(folder, 'node_modules/weft-client');
+    mkdirSync(folder);
+    writeFileSync(join(folder, 'package.json'), '{}');
+    await run('npm', ['install', '--offline', '--no-audit', '--cache', `${folder}.cache`, source],
+        folder);
+    for (const file of Object.values(manifest(installed).exports).flatMap(Object.values))
+        assert.ok(existsSync(join(installed, file)), `${source} has ${file}`);
+    for (const name of ['proto', 'web/dashboard', '../react'])
+        assert.ok(!existsSync(join(installed, name)), `${source} does not install ${name}`);
+    await run(process.execPath, ['-e', "import('weft-client/testing')"], folder);
+}
+
+/** The guide's worker exits with 0 after SIGTERM, and with an error if its session is closed. */
+async function checkWorker(operator, folder) {
+    for (const isClosed of [false, true]) {
+        const worker = promisify(execFile)(process.execPath, ['worker.mjs'],
+            { cwd: folder, timeout: 60000 });
+        const ended = worker.then(() => ({ code: 0 }), error => error);
+        assert.equal(await operator.request('jobs', 7, { wait: '30s' }), 'done: 7');
+        const [{ session }] = await operator.control.handlers();
+        if (isClosed) await operator.control.close(session, { text: 'maintenance' });
+        else worker.child.kill('SIGTERM');
+        const { code, stderr } = await ended;
+        assert.equal(code, isClosed ? 1 : 0, stderr);
+        if (isClosed) assert.match(stderr, /maintenance/);
+    }
+}
+
+checkManifests();
+await withMesh(async mesh => {
+    const node = await mesh.start('a'), folder = join(mesh.folder, 'from-git');
     const packed = (await run('npm', ['pack', '--silent', CLIENT], mesh.folder)).trim();
-    mkdirSync(join(packages, 'weft-client'), { recursive: true });
-    await run('tar', ['xzf', packed, '--strip-components=1', '-C', join(packages, 'weft-client')],
-        mesh.folder);
+    await install(join(mesh.folder, packed), join(mesh.folder, 'from-package'));
+    await install(await commitSources(join(mesh.folder, 'repository')), folder);
 
-    const page = readFileSync(join(ROOT, 'docs/guides/javascript.md'), 'utf8');
+    const page = readFileSync(join(ROOT, 'docs/guides/javascript.md'), 'utf8')
+        .replaceAll('ws://127.0.0.1:8310/weft', node.url);
     const examples = [...page.matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code);
     assert.equal(examples.length, 7);
-    const program = `${examples.join('\n')}\nawait stop();\nprocess.kill(process.pid);\n`;
-    writeFileSync(join(mesh.folder, 'examples.mjs'),
-        program.replace('ws://127.0.0.1:8310/weft', node.url));
-    const said = await run(process.execPath, ['examples.mjs'], mesh.folder);
+    writeFileSync(join(folder, 'worker.mjs'),
+        `import { connect } from 'weft-client';\n${examples.pop()}`);
+    await checkWorker(await mesh.connect(node), folder);
+
+    writeFileSync(join(folder, 'examples.mjs'), `${examples.join('\n')}\nawait stop();\n`);
+    const said = await run(process.execPath, ['examples.mjs'], folder);
     assert.match(said, /^4\.2$/m, 'the answer to the request');
     assert.match(said, /^prices\/tea 4\.2$/m, 'the price that was published');
     assert.match(said, /^closed /m, 'the end');
