@@ -16,7 +16,7 @@ import { connect } from './weft.js';
 
 const WAIT_MS = 60000; // for a node to start; a loaded machine needs seconds
 const LOG_LINES = 100; // of each node, in a failure's report
-// The node reads its settings from descriptor 3. It alone keeps the log open, which so ends with it.
+// The node reads its settings from descriptor 3. Only the node keeps the log open, until it exits.
 const GUARD = `"$@" <&3 >/dev/null & node=$!
 exec 2>/dev/null 3<&-
 while read -r signal; do kill -s "$signal" $node; done
