@@ -87,3 +87,13 @@ for (const [what, options, event] of [
         await sleep(1000);
         assert.equal(mesh.sockets[0].readyState, 1);
     });
+
+test('a session that is closed for good is logged, unless the page listens', async context => {
+    for (const listens of [false, true]) {
+        const { mesh, client } = await openPage(context);
+        const { mock } = context.mock.method(console, 'error', () => {});
+        if (listens) client.on('close', () => {});
+        mesh.say({ kind: 'GOODBYE', fields: { reason: 2 } });
+        assert.deepEqual([client.state, mock.callCount()], ['closed', listens ? 0 : 1]);
+    }
+});

@@ -8,6 +8,7 @@ import { after, milliseconds } from './durations.js';
 import { Emitter, reportRefusal } from './emitter.js';
 import { errorName, WeftError } from './errors.js';
 import { Handlers } from './handlers.js';
+import { isService } from './heartbeat.js';
 import { checkEvent, checkSelector } from './hints.js';
 import { Inbox } from './inbox.js';
 import { Jobs } from './jobs.js';
@@ -454,11 +455,11 @@ export class Client {
 
     // ---- the session's side ----
 
-    /** Logs an end that the program has not asked for, unless connect() reports it.
-     *  @param {WeftError} error */
+    /** Logs an end that the program has not asked for, unless connect() reports it, or a page
+     *  listens for it and so can show it to its user. @param {WeftError} error */
     #noteEnd(error) {
         const isOwn = error.reason === 'closed_by_client';
-        if (!isOwn && this.#wasOpen)
+        if (!isOwn && this.#wasOpen && (isService || !this.#wire.isHeard('state')))
             console.error('weft: the session is closed, and the client will not reconnect (%s): %s',
                 error.reason ?? error.code, error.message);
         this.#ended.resolve(isOwn ? undefined : error);

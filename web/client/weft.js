@@ -28,9 +28,7 @@ export async function connect(first = '/weft', second = {}) {
     options.onFailure = bindContext(options.onFailure);
     const client = new Client(urls, options), close = () => void client.detach();
     signal?.addEventListener('abort', close);
-    client.on('state', ({ state }) => {
-        if (state === 'closed') signal?.removeEventListener('abort', close);
-    });
+    if (signal) client.on('close', () => signal.removeEventListener('abort', close));
     const timer = setTimeout(() => hint(`there is still no session: ${client.failure}`),
         CONNECT_MS);
     try {
