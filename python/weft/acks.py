@@ -20,6 +20,7 @@ from .credit import INBOX_WINDOW
 from .numbers import Kind
 
 MORE_MAX = 65535
+SHARING_S = 0.001  # how long an ACK may wait for the next messages, which a crash then repeats too
 
 
 @dataclass(slots=True)
@@ -51,6 +52,7 @@ class Acks:
         self._say = say
         self._receipts: dict[int, _Receipt] = {}
         self._range: dict[str, int] | None = None  # consecutive positions share an ACK
+        self._shares_until = 0.0
         self._is_stopped = self._is_suspended = False
         self._last_job = 0  # the highest position of a group's level 2 message
         self._failed: set[int] = set()  # positions that wait for another attempt
@@ -149,6 +151,17 @@ class Acks:
         if waiting is not None and not self.is_muted:
             self._say(Kind.ACK, wire.encode("emit_ack", waiting))
 
+    def _flush_unless_growing(self, seen: dict[str, int] | None, more: int) -> None:
+        """Lets a loop or an async callback, which finishes one message per turn of the event loop,
+        extend the range. A turn without progress sends it."""
+        loop, waiting = asyncio.get_running_loop(), self._range
+        if (waiting is not None and (seen is None or (waiting is seen and waiting["more"] > more))
+                and self._receipts and loop.time() < self._shares_until):
+            loop.call_soon(self._flush_unless_growing, waiting, waiting["more"])
+        else:
+            self._shares_until = loop.time() + SHARING_S
+            self.flush()
+
     def _acknowledge(self, position: int, receipt: _Receipt) -> None:
         has_stub = _has_stub(receipt.fields)
         if not has_stub:
@@ -158,7 +171,7 @@ class Acks:
     def _add(self, position: int, is_received: bool, is_declined: bool = False) -> None:
         last = self._range
         if last is None:
-            asyncio.get_running_loop().call_soon(self.flush)
+            asyncio.get_running_loop().call_soon(self._flush_unless_growing, None, 0)
         elif (last["is_received"] == is_received and last["is_declined"] == is_declined and
               last["more"] < MORE_MAX and last["position"] + last["more"] + 1 == position):
             last["more"] += 1

@@ -11,6 +11,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
+from .acks import SHARING_S
 from .callbacks import Stop
 from .feed import Feed
 from .numbers import Reason
@@ -65,13 +66,15 @@ async def _generate(session: Session, begin: Begin[Item], is_last: Callable[[Ite
         while cancelled := await _wait(confirming):
             yield cancelled
         confirming.result()
-        confirmed, is_over = feed, False
+        confirmed, is_over, is_quick = feed, False, False
         yield _CONFIRMED
         while not is_over:
-            # In one turn the feed passes on the next item, which saves a task below.
-            if feed.is_mergeable and not feed.is_empty() and (cancelled := await _wait()):
+            # In one turn the feed passes on the next item, which saves a task and three turns
+            # below. After a slow body, those let its acknowledgement leave before the next begins.
+            is_quick = is_quick or feed.is_mergeable
+            if is_quick and not feed.is_empty() and (cancelled := await _wait()):
                 yield cancelled
-            if feed.is_mergeable and not waiting.empty():
+            if is_quick and not waiting.empty():
                 item = waiting.get_nowait()
             else:
                 following = asyncio.ensure_future(waiting.get())
@@ -86,7 +89,9 @@ async def _generate(session: Session, begin: Begin[Item], is_last: Callable[[Ite
                 finally:
                     following.cancel()
                 item = following.result()
+            began = session.loop.time()
             yield item
+            is_quick = session.loop.time() - began < SHARING_S
             waiting.task_done()
             is_over = is_last(item)
     finally:

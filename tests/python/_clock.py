@@ -18,10 +18,12 @@ class _Clock(selectors.SelectSelector):
     """Advances `now` instead of blocking."""
 
     now = 1000.0
+    turns = 0
 
     def select(self, timeout=None):
         assert timeout is not None, "deadlock: nothing is ready, and no timer is set"
         self.now += timeout + ITERATION_S
+        self.turns += 1
         return []
 
 

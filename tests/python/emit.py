@@ -532,6 +532,34 @@ class Durable(EmitTest):
         self.assertEqual([each.is_redelivery for each in self.seen], [True, False, False])
         self.assertEqual((self.values(), await self.acks(a)), (["j2", "j3", "j4"], ["2-4"]))
 
+    async def loop_over_jobs(self, count, body_s):
+        """Returns the loop's turns and the node's ACKs so far, as each body has found them."""
+        a, clock, found = self.nodes[0], asyncio.get_running_loop().clock, []
+
+        async def consume():
+            async for _ in self.client.subscribe("jobs/1", emitted=True, delivery=1):
+                found.append((clock.turns, a.count(Kind.ACK)))
+                clock.now += body_s
+                if len(found) == count:
+                    break
+
+        loop = asyncio.ensure_future(consume())
+        await self.taken(a, Kind.SUBSCRIBE)
+        for position in range(1, count + 1):
+            job(a, position)
+        await loop
+        return found
+
+    async def test_a_fast_loop_takes_one_turn_per_message_and_shares_acks(self):
+        first, *_, last = await self.loop_over_jobs(200, 0)
+        self.assertLess(last[0] - first[0], 220)
+        self.assertLess(last[1], 5)
+        self.assertTrue((await self.acks(self.nodes[0]))[-1].endswith("199"))
+
+    async def test_a_slow_loop_acknowledges_each_message(self):
+        await self.loop_over_jobs(5, 0.002)
+        self.assertEqual(await self.acks(self.nodes[0]), ["1", "2", "3", "4"])
+
     async def test_detach_returns_the_level_2_jobs_that_were_not_started(self):
         a = self.nodes[0]
         await self.subscribe("jobs/**", lambda _: asyncio.Event().wait(), group="w", delivery=2)
