@@ -102,7 +102,10 @@ static struct emit_subscription *add_entry(struct emit_subscriptions *all, struc
     if (!ARRAY_RESERVE(all->entries, &all->capacity, all->count + 1))
         return NULL;
     char *memory = calloc(1, selector.bytes + group.bytes + 2);
-    if (memory == NULL || !map_tag(all, tag, all->count)) {
+    const bool is_pattern = group.bytes == 0 && !selector_is_path(selector);
+    if (memory == NULL || !map_tag(all, tag, all->count) ||
+        (is_pattern && !selector_index_put(&all->by_pattern, selector, all->count + 1))) {
+        path_map_remove(&all->tags, span_of(&tag, sizeof tag));
         free(memory);
         return NULL;
     }
@@ -119,7 +122,7 @@ static struct emit_subscription *add_entry(struct emit_subscriptions *all, struc
                    .emitted = true,
                    .tag = tag},
         .memory = memory,
-        .is_pattern = group.bytes == 0 && !selector_is_path(selector),
+        .is_pattern = is_pattern,
         .is_ending = true,
         .round = 1,
     };
@@ -137,14 +140,20 @@ static void remove_entry(struct emit_subscriptions *all, struct emit_subscriptio
 {
     all->unclaimed -= is_unclaimed(entry);
     all->patterns -= entry->is_pattern;
+    if (entry->is_pattern)
+        selector_index_remove(&all->by_pattern, entry->fields.selector);
     path_map_remove(&all->tags, span_of(&entry->fields.tag, sizeof entry->fields.tag));
     free(entry->memory);
     free(entry->reason);
     path_map_clear(&entry->retained);
     forget_digests(entry);
     *entry = all->entries[--all->count]; /* the last one fills the gap */
-    if (entry != &all->entries[all->count])
-        (void)map_tag(all, entry->fields.tag, (uint32_t)(entry - all->entries));
+    const uint32_t index = (uint32_t)(entry - all->entries);
+    if (index == all->count)
+        return;
+    (void)map_tag(all, entry->fields.tag, index);
+    if (entry->is_pattern)
+        (void)selector_index_put(&all->by_pattern, entry->fields.selector, index + 1);
 }
 
 void emit_subscriptions_clear(struct emit_subscriptions *all)
@@ -159,6 +168,7 @@ void emit_subscriptions_clear(struct emit_subscriptions *all)
     free(all->entries);
     free(all->comparison.after);
     path_map_clear(&all->tags);
+    selector_index_clear(&all->by_pattern);
     path_map_clear(&all->missed[0]);
     path_map_clear(&all->missed[1]);
     *all = (struct emit_subscriptions){0};
@@ -696,13 +706,18 @@ bool weft_unclaimed(const struct weft_client *client, size_t index, const char *
 
 /* ---- delivery ---- */
 
-static bool matches_pattern(struct span selector, struct span path)
+/* A leading wildcard does not match a leading '$'. */
+static bool is_hidden(struct span selector, struct span path)
 {
-    struct span rest = selector;
-    struct span first = selector_segment(&rest);
-    bool is_hidden = path.bytes > 0 && path.data[0] == '$' &&
-                     (selector_is_any(first) || selector_is_rest(first));
-    return !is_hidden && selector_matches(selector, path);
+    if (path.bytes == 0 || path.data[0] != '$')
+        return false;
+    const struct span first = selector_segment(&selector);
+    return selector_is_any(first) || selector_is_rest(first);
+}
+
+static bool is_from_step(uint32_t index, const void *step)
+{
+    return index >= *(const uint32_t *)step;
 }
 
 /* Finds the subscription of a tagged message. Those that an MQTT client made have other tags. */
@@ -713,7 +728,8 @@ static const struct emit_subscription *find_addressed(const struct emit_subscrip
     for (uint32_t i = 0; index == 0 && i < all->count; i++) {
         const struct subscription *fields = &all->entries[i].fields;
         if ((fields->group.bytes > 0) == audience->is_group &&
-            matches_pattern(fields->selector, audience->path))
+            !is_hidden(fields->selector, audience->path) &&
+            selector_matches(fields->selector, audience->path))
             index = i + 1;
     }
     return index == 0 ? NULL : &all->entries[index - 1];
@@ -735,9 +751,12 @@ static const struct emit_subscription *next_entry(const struct emit_subscription
             return &all->entries[index - 1];
     }
     while (all->patterns > 0 && *step <= all->count) {
-        const struct emit_subscription *entry = &all->entries[(*step)++ - 1];
-        if (entry->is_pattern && matches_pattern(entry->fields.selector, audience->path))
-            return entry;
+        uint32_t index = selector_index_find(&all->by_pattern, audience->path, is_from_step, step);
+        if (index == 0)
+            break;
+        *step = index + 1;
+        if (!is_hidden(all->entries[index - 1].fields.selector, audience->path))
+            return &all->entries[index - 1];
     }
     return NULL;
 }

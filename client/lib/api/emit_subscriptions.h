@@ -6,6 +6,7 @@
 
 #include "client/lib/core/path_map.h"
 #include "client/lib/core/restoration.h"
+#include "client/lib/core/selector_index.h"
 #include "client/weft_emit.h"
 #include "proto/topic.h"
 
@@ -39,9 +40,10 @@ struct emit_subscriptions {
     struct emit_subscription *entries;
     uint32_t count;
     size_t capacity;
-    struct path_map tags; /* each value is an index into entries, from 1 */
-    uint32_t patterns;    /* entries with wildcards, outside groups */
-    uint32_t unclaimed;   /* entries whose `claim` is 0, unless they are ending */
+    struct path_map tags;             /* each value is an index into entries, from 1 */
+    uint32_t patterns;                /* entries with wildcards, outside groups */
+    uint32_t unclaimed;               /* entries whose `claim` is 0, unless they are ending */
+    struct selector_index by_pattern; /* of the patterns, with the same values as `tags` */
     uint64_t claims;
     uint64_t called_tag; /* of the subscription that received the latest message */
     void (*ended)(struct weft_client *client, uint64_t tag); /* after an unsubscribe; may be NULL */

@@ -89,47 +89,63 @@ static struct subscription_entry *find_entry(const struct subscriptions *subscri
     return index == 0 ? NULL : &subscriptions->entries[index - 1];
 }
 
-/* Returns the entry's subscriber if the update should be delivered to it now, else NULL. */
-static struct subscriber *choose_subscriber(struct subscriptions *subscriptions,
-                                            const struct subscription_entry *entry,
-                                            const struct search *search)
+/* Returns the first entry for the path that the filter accepts, or NULL. The filter receives an
+ * index from 1. */
+static struct subscription_entry *find_matching(const struct subscriptions *subscriptions,
+                                                struct span path, selector_index_filter *accepts,
+                                                const void *user)
 {
-    struct subscriber *subscriber = entry->own == NULL ? &subscriptions->common : entry->own;
+    uint32_t index = path_map_get(&subscriptions->selectors, path);
+    if (index == 0 || !accepts(index, user))
+        index = selector_index_find(&subscriptions->patterns, path, accepts, user);
+    return index == 0 ? NULL : &subscriptions->entries[index - 1];
+}
+
+static bool accepts_any(uint32_t, const void *)
+{
+    return true;
+}
+
+/* Returns whether only a controller can have subscribed the session to the topic. */
+static bool is_pushed(const struct subscriptions *subscriptions, struct span path)
+{
+    return find_matching(subscriptions, path, accepts_any, NULL) == NULL;
+}
+
+struct candidates {
+    const struct subscriptions *all;
+    const struct search *search;
+    bool *has_any; /* set once a selector matches, even if its subscriber is not due */
+};
+
+/* Returns whether the update should be delivered to the entry's subscriber now. */
+static bool is_due(uint32_t index, const void *user)
+{
+    const struct candidates *candidates = user;
+    const struct search *search = candidates->search;
+    const struct subscription_entry *entry = &candidates->all->entries[index - 1];
+    const struct subscriber *subscriber =
+        entry->own == NULL ? &candidates->all->common : entry->own;
+    *candidates->has_any = true;
     if (subscriber->round == search->round || (search->flags & ~entry->flags) != 0)
-        return NULL;
-    if (search->is_message && !(search->is_late && entry->has_begun) &&
-        !is_in_order(entry, search->seq))
-        return NULL;
-    subscriber->round = search->round;
-    return subscriber;
+        return false;
+    return !search->is_message || (search->is_late && entry->has_begun) ||
+           is_in_order(entry, search->seq);
 }
 
 /* Returns the next subscriber, each once; NULL at the end. Callbacks between two calls may change
  * the list. */
-static struct subscriber *next_subscriber(struct subscriptions *subscriptions,
-                                          const struct search *search)
+static struct subscriber *next_subscriber(struct subscriptions *all, const struct search *search)
 {
-    struct subscriber *common = &subscriptions->common, *found = NULL;
     bool is_ours = false;
-    if (subscriptions->made_with > 0) {
-        uint32_t exact = path_map_get(&subscriptions->selectors, search->path);
-        is_ours = exact != 0;
-        if (is_ours)
-            found = choose_subscriber(subscriptions, &subscriptions->entries[exact - 1], search);
-    }
-    uint32_t count =
-        subscriptions->made_with > 0 && subscriptions->patterns > 0 ? subscriptions->count : 0;
-    for (uint32_t i = 0; i < count && found == NULL; i++) {
-        const struct subscription_entry *entry = &subscriptions->entries[i];
-        if (!entry->is_pattern || !selector_matches(span_text(entry->selector), search->path))
-            continue;
-        is_ours = true;
-        found = choose_subscriber(subscriptions, entry, search);
-    }
-    if (found != NULL || is_ours || search->flags != 0 || common->round == search->round)
-        return found;
-    common->round = search->round;
-    return common;
+    const struct candidates candidates = {all, search, &is_ours};
+    const struct subscription_entry *entry =
+        all->made_with > 0 ? find_matching(all, search->path, is_due, &candidates) : NULL;
+    if (entry == NULL && (is_ours || search->flags != 0 || all->common.round == search->round))
+        return NULL;
+    struct subscriber *found = entry == NULL || entry->own == NULL ? &all->common : entry->own;
+    found->round = search->round;
+    return found;
 }
 
 /* ---- the list ---- */
@@ -144,6 +160,7 @@ void subscriptions_clear(struct subscriptions *subscriptions)
     free(subscriptions->entries);
     cursors_clear(&subscriptions->common.cursors);
     path_map_clear(&subscriptions->selectors);
+    selector_index_clear(&subscriptions->patterns);
     path_map_clear(&subscriptions->known);
     *subscriptions = (struct subscriptions){0};
 }
@@ -164,6 +181,15 @@ static bool is_pattern(struct span selector)
            memchr(selector.data, '+', selector.bytes) != NULL;
 }
 
+/* Records where an entry is. Returns false without memory, which a moved entry does not need. */
+static bool index_entry(struct subscriptions *all, const struct subscription_entry *entry)
+{
+    const struct span selector = span_text(entry->selector);
+    const uint32_t index = (uint32_t)(entry - all->entries) + 1;
+    return path_map_put(&all->selectors, selector, index) != NULL &&
+           (!entry->is_pattern || selector_index_put(&all->patterns, selector, index));
+}
+
 /* Adds an entry for the selector. Returns NULL at the limit or without memory. */
 static struct subscription_entry *add_entry(struct subscriptions *subscriptions,
                                             struct span selector)
@@ -177,28 +203,26 @@ static struct subscription_entry *add_entry(struct subscriptions *subscriptions,
         .number = ++subscriptions->last_number,
         .is_pattern = is_pattern(selector),
     };
-    if (entry->selector == NULL ||
-        path_map_put(&subscriptions->selectors, selector, subscriptions->count + 1) == NULL) {
+    if (entry->selector == NULL || !index_entry(subscriptions, entry)) {
+        path_map_remove(&subscriptions->selectors, selector);
         free(entry->selector);
         return NULL;
     }
     subscriptions->count++;
-    subscriptions->patterns += entry->is_pattern;
     return entry;
 }
 
 static void remove_entry(struct subscriptions *subscriptions, struct subscription_entry *entry)
 {
     subscriptions->made_with -= entry->last > 0;
-    subscriptions->patterns -= entry->is_pattern;
+    selector_index_remove(&subscriptions->patterns, span_text(entry->selector));
     subscriber_free(subscriptions, entry->own);
     path_map_remove(&subscriptions->selectors, span_text(entry->selector));
     free(entry->selector);
     free(entry->reason);
     *entry = subscriptions->entries[--subscriptions->count]; /* the last one fills the gap */
     if (entry != &subscriptions->entries[subscriptions->count])
-        (void)path_map_put(&subscriptions->selectors, span_text(entry->selector),
-                           (uint32_t)(entry - subscriptions->entries) + 1);
+        (void)index_entry(subscriptions, entry);
 }
 
 /* ---- subscribing ---- */
@@ -380,29 +404,19 @@ enum weft_error weft_subscribe_messages(struct weft_client *client, const char *
     return add_subscription(client, selector, &wanted, watcher);
 }
 
+static bool is_accepted(uint32_t index, const void *entries)
+{
+    return ((const struct subscription_entry *)entries)[index - 1].answer == WEFT_OK;
+}
+
 static bool is_subscribed(const struct subscriptions *subscriptions, struct span path)
 {
-    for (uint32_t i = 0; i < subscriptions->count; i++) {
-        const struct subscription_entry *entry = &subscriptions->entries[i];
-        if (entry->answer == WEFT_OK && selector_matches(span_text(entry->selector), path))
-            return true;
-    }
-    return false;
+    return find_matching(subscriptions, path, is_accepted, subscriptions->entries) != NULL;
 }
 
 static bool is_still_subscribed(struct span path, void *user)
 {
     return is_subscribed(user, path);
-}
-
-/* Returns whether only a controller can have subscribed the session to the topic. */
-static bool is_pushed(const struct subscriptions *subscriptions, struct span path)
-{
-    for (uint32_t i = 0; i < subscriptions->count; i++) {
-        if (selector_matches(span_text(subscriptions->entries[i].selector), path))
-            return false;
-    }
-    return true;
 }
 
 struct ended_selector {
@@ -421,9 +435,14 @@ static bool is_left(const struct path_entry *topic, void *user)
 static void forget_topics(struct subscriptions *subscriptions, struct span selector)
 {
     struct ended_selector ended = {subscriptions, selector};
-    cursors_drop_matching(&subscriptions->common.cursors, selector, is_still_subscribed,
-                          subscriptions);
-    path_map_free_list(path_map_extract(&subscriptions->known, is_left, &ended));
+    if (is_pattern(selector)) {
+        cursors_drop_matching(&subscriptions->common.cursors, selector, is_still_subscribed,
+                              subscriptions);
+        path_map_free_list(path_map_extract(&subscriptions->known, is_left, &ended));
+    } else if (!is_subscribed(subscriptions, selector)) {
+        cursors_drop(&subscriptions->common.cursors, selector);
+        path_map_remove(&subscriptions->known, selector);
+    }
 }
 
 enum weft_error weft_unsubscribe(struct weft_client *client, const char *selector)

@@ -6,6 +6,7 @@
 #include "client/lib/api/cursors.h"
 #include "client/lib/core/path_map.h"
 #include "client/lib/core/restoration.h"
+#include "client/lib/core/selector_index.h"
 #include "client/weft.h"
 #include "client/weft_topics.h"
 #include "proto/envelope.h"
@@ -43,8 +44,8 @@ struct subscriptions {
     struct subscription_entry *entries;
     uint32_t count;
     size_t capacity;
-    struct path_map selectors; /* each value is an index into entries, from 1 */
-    uint32_t patterns;         /* entries with wildcards */
+    struct path_map selectors;      /* each value is an index into entries, from 1 */
+    struct selector_index patterns; /* likewise, of those with wildcards */
     uint64_t last_number;
     struct subscriber common;        /* its watcher is that of weft_watch */
     uint32_t made_with;              /* entries made by weft_subscribe_with */
