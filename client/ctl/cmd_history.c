@@ -177,7 +177,8 @@ void cmd_history_add_author(cJSON *entry, const struct weft_message_row *message
 static uint64_t put_page(cJSON *entries, struct weft_rows rows, struct weft_version *before)
 {
     struct weft_message_row message;
-    int count = 0;
+    cJSON *page = cJSON_CreateArray(), *later;
+    uint64_t count = 0;
     while (weft_next_message(&rows, &message)) {
         cJSON *entry = cJSON_CreateObject();
         cmd_history_add_author(entry, &message);
@@ -185,11 +186,15 @@ static uint64_t put_page(cJSON *entries, struct weft_rows rows, struct weft_vers
         cmd_topic_add_version(entry, message.version);
         if (message.amended_ms > 0)
             values_add_time(entry, "amended", message.amended_ms);
-        if (count == 0)
+        if (count++ == 0)
             *before = message.version;
-        cJSON_InsertItemInArray(entries, count++, entry);
+        cJSON_InsertItemInArray(page, 0, entry);
     }
-    return (uint64_t)count;
+    /* cJSON walks to the index of an insertion, so the page is reversed twice at the front. */
+    while ((later = cJSON_DetachItemFromArray(page, 0)) != NULL)
+        cJSON_InsertItemInArray(entries, 0, later);
+    cJSON_Delete(page);
+    return count;
 }
 
 /* Fetches pages backwards until `limit` messages are there or no more come. Returns the exit
