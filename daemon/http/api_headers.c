@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "common/base64.h"
 #include "daemon/http/api_values.h"
+#include "daemon/http/json_base64.h"
 #include "daemon/http/json_slice.h"
 #include "daemon/http/json_write.h"
 
@@ -45,14 +45,9 @@ static const char *encode_header(struct span name, struct span value, uint8_t *t
     if (value.bytes == 0 || !json_slice_take_text(name, &texts, &header.name) ||
         !json_slice_take_text(value, &texts, &header.value))
         return malformed_headers;
-    if (span_equal(header.name, span_text(correlation))) {
-        size_t bytes = 0;
-        if (base64_decode(texts, header.value.bytes, (const char *)header.value.data,
-                          header.value.bytes, NULL, &bytes, NULL,
-                          sodium_base64_VARIANT_ORIGINAL) != 0)
-            return "the header :correlation must be base64";
-        header.value = span_of(texts, bytes);
-    }
+    if (span_equal(header.name, span_text(correlation)) &&
+        !json_base64_decode(header.value, texts, &header.value))
+        return "the header :correlation must be base64";
     if (header.name.bytes + header.value.bytes > writer->left ||
         sizeof(uint32_t) + schema_measure(&emit_header_schema, &header) > writer->left)
         return "headers are limited to 32 KiB, or 3 KiB for an emit with retain";
@@ -131,7 +126,7 @@ void api_headers_add(struct bytebuf *out, struct span groups)
         json_write_open(out, NULL, '[');
         json_write_text(out, NULL, header.name);
         if (span_equal(header.name, span_text(correlation)) || !span_is_text(header.value))
-            api_values_add_base64(out, header.value);
+            json_base64_write(out, header.value);
         else
             json_write_text(out, NULL, header.value);
         json_write_close(out, "]");

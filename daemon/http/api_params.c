@@ -202,13 +202,13 @@ bool api_params_read_object(struct api_params *params, struct span json, uint64_
     json = span_of(json.data + mark, json.bytes - mark);
     if (json.bytes == 0)
         return true;
-    if (encoding == NULL && !span_is_text(json))
+    const char *problem = value_validate(VALUE_JSON, json); /* valid JSON is also valid text */
+    if (encoding == NULL && problem != NULL && !span_is_text(json))
         encoding = "is not valid UTF-8";
     if (encoding != NULL) {
         (void)snprintf(errmsg, PARAMS_ERRMSG_BYTES, "the body %s", encoding);
         return false;
     }
-    const char *problem = value_validate(VALUE_JSON, json);
     if (problem == value_too_deep) {
         (void)snprintf(errmsg, PARAMS_ERRMSG_BYTES, "the body is %s", problem);
         return false;

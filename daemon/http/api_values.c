@@ -3,11 +3,10 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <math.h>
-#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base64.h"
+#include "daemon/http/json_base64.h"
 #include "daemon/http/json_slice.h"
 #include "daemon/http/json_write.h"
 #include "proto/value.h"
@@ -37,11 +36,9 @@ static const char *put_number(struct span text, uint8_t type, struct api_message
 
 static const char *put_bytes(struct span text, struct api_message *message)
 {
-    size_t bytes = 0;
-    int code = base64_decode(message->memory, text.bytes + 1, (const char *)text.data, text.bytes,
-                             NULL, &bytes, NULL, sodium_base64_VARIANT_ORIGINAL);
-    message->body = span_of(message->memory, bytes);
-    return code == 0 ? NULL : "a binary value must be a base64 string";
+    return json_base64_decode(text, message->memory, &message->body)
+               ? NULL
+               : "a binary value must be a base64 string";
 }
 
 const char *api_values_encode(const struct api_params *params, uint8_t *type,
@@ -85,18 +82,6 @@ const char *api_values_encode(const struct api_params *params, uint8_t *type,
     return *type == VALUE_BINARY ? put_bytes(text, message) : put_number(text, *type, message);
 }
 
-void api_values_add_base64(struct bytebuf *out, struct span bytes)
-{
-    json_write_name(out, NULL);
-    size_t room = sodium_base64_encoded_len(bytes.bytes, sodium_base64_VARIANT_ORIGINAL);
-    char *text = malloc(room);
-    if (text != NULL)
-        sodium_bin2base64(text, room, bytes.data, bytes.bytes, sodium_base64_VARIANT_ORIGINAL);
-    out->has_failed = out->has_failed || text == NULL;
-    bytebuf_printf(out, "\"%s\"", text == NULL ? "" : text);
-    free(text);
-}
-
 /* The core does not validate handlers'
  * responses or presence data, and invalid JSON or text could alter the whole response. */
 void api_values_add(struct bytebuf *out, const char *name, unsigned type, struct span body)
@@ -117,7 +102,7 @@ void api_values_add(struct bytebuf *out, const char *name, unsigned type, struct
         memcpy(&number, body.data, sizeof number);
         bytebuf_printf(out, isfinite(number) ? "%.17g" : "null", number);
     } else {
-        api_values_add_base64(out, body);
+        json_base64_write(out, body);
         json_write_text(out, "type", span_text("binary"));
     }
 }

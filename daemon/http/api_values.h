@@ -13,9 +13,6 @@ const char *api_values_encode(const struct api_params *params, uint8_t *type,
 /* Adds a member with the value, and `type` if JSON cannot express it. */
 void api_values_add(struct bytebuf *out, const char *name, unsigned type, struct span body);
 
-/* Adds the bytes as a base64 string. */
-void api_values_add_base64(struct bytebuf *out, struct span bytes);
-
 void api_values_add_session(struct bytebuf *out, const char *name, struct session_id id);
 
 /* Adds node names that are separated by commas as an array, unless there are none. */

@@ -1,9 +1,9 @@
 #include "daemon/http/json_slice.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/utf8.h"
+#include "proto/word.h"
 
 static struct span skip_bytes(struct span text, size_t bytes)
 {
@@ -27,6 +27,18 @@ char json_slice_first_char(struct span json)
 static size_t string_bytes(struct span text)
 {
     size_t at = 1;
+    while (at + 8 <= text.bytes) {
+        const uint64_t word = word_load(text.data + at);
+        const uint64_t special = (word_equal(word, '"') | word_equal(word, '\\')) & ~word;
+        if (special == 0) {
+            at += 8;
+            continue;
+        }
+        at += word_first(special);
+        if (text.data[at] == '"')
+            return at + 1;
+        at += 2;
+    }
     while (at < text.bytes && text.data[at] != '"')
         at += text.data[at] == '\\' ? 2 : 1;
     return at < text.bytes ? at + 1 : text.bytes;
@@ -76,9 +88,10 @@ bool json_slice_next_member(struct span *rest, struct span *name, struct span *v
 
 static unsigned parse_hex4(const uint8_t *digits)
 {
-    char text[5] = {0};
-    memcpy(text, digits, 4);
-    return (unsigned)strtoul(text, NULL, 16);
+    unsigned number = 0;
+    for (size_t i = 0; i < 4; i++)
+        number = number << 4 | ((digits[i] & 0xfU) + (digits[i] > '9' ? 9 : 0));
+    return number;
 }
 
 /* Decodes \uXXXX or a surrogate pair, after the backslash. Returns the bytes consumed; 0 for an
@@ -102,21 +115,36 @@ static size_t take_unicode(struct span text, uint8_t **to)
     return taken;
 }
 
+/* Copies the text before the next backslash, or up to eight bytes of it, and returns how many. It
+ * may write as many bytes as the text has. */
+static size_t copy_plain(struct span text, uint8_t *to)
+{
+    if (text.bytes < 8) {
+        *to = *text.data;
+        return 1;
+    }
+    const uint64_t word = word_load(text.data), backslashes = word_equal(word, '\\') & ~word;
+    memcpy(to, text.data, 8);
+    return backslashes == 0 ? 8 : word_first(backslashes);
+}
+
 bool json_slice_text(struct span string, uint8_t *text, struct span *decoded)
 {
-    static const char names[] = "\"\\/bfnrt", meanings[] = "\"\\/\b\f\n\r\t";
+    static const uint8_t meanings[256] = {['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',
+                                          ['f'] = '\f', ['n'] = '\n',  ['r'] = '\r', ['t'] = '\t'};
     struct span rest = span_of(string.data + 1, string.bytes - 2);
     uint8_t *to = text;
     while (rest.bytes > 0) {
         size_t taken = 1;
         if (*rest.data != '\\') {
-            *to++ = *rest.data;
+            taken = copy_plain(rest, to);
+            to += taken;
         } else {
             rest = skip_bytes(rest, 1);
             if (*rest.data == 'u')
                 taken = take_unicode(rest, &to);
             else
-                *to++ = (uint8_t)meanings[strchr(names, *rest.data) - names];
+                *to++ = meanings[*rest.data];
         }
         if (taken == 0)
             return false;
@@ -136,7 +164,9 @@ bool json_slice_take_text(struct span value, uint8_t **texts, struct span *text)
 
 void json_slice_join_lines(struct bytebuf *out, size_t from)
 {
-    char *text = out->data;
-    for (size_t i = from; i < out->bytes; i++) /* strings have none */
-        text[i] = text[i] == '\n' || text[i] == '\r' ? ' ' : text[i];
+    for (const char *kind = "\n\r"; *kind != '\0' && from < out->bytes; kind++) {
+        const char *end = out->data + out->bytes;
+        for (char *at = out->data + from; (at = memchr(at, *kind, (size_t)(end - at))) != nullptr;)
+            *at++ = ' '; /* strings have none */
+    }
 }

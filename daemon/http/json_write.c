@@ -2,6 +2,11 @@
 
 #include <inttypes.h>
 
+#include "proto/word.h"
+
+/* Text is escaped in chunks, so that the space for the worst case stays small. */
+enum { CHUNK_BYTES = 1024, ESCAPE_BYTES_MAX = 6 };
+
 void json_write_name(struct bytebuf *out, const char *name)
 {
     size_t end = out->bytes;
@@ -30,21 +35,48 @@ void json_write_close(struct bytebuf *out, const char *brackets)
     bytebuf_append(out, brackets, strlen(brackets));
 }
 
+/* Copies text with JSON's escapes, and returns the end of the copy. */
+static char *escape_text(struct span text, char *to)
+{
+    static const char hex[] = "0123456789abcdef";
+    for (size_t at = 0; at < text.bytes;) {
+        if (at + 8 <= text.bytes) {
+            const uint64_t word = word_load(text.data + at);
+            const uint64_t special = (word_below(word, 0x20) | word_equal(word, '"') |
+                                      word_equal(word, '\\') | word_equal(word, 0x7f)) &
+                                     ~word;
+            const size_t plain = special == 0 ? 8 : word_first(special);
+            memcpy(to, text.data + at, 8);
+            at += plain;
+            to += plain;
+            if (special == 0)
+                continue;
+        }
+        const uint8_t c = text.data[at++];
+        if (c < 0x20 || c == 0x7f) {
+            const char escape[ESCAPE_BYTES_MAX] = {'\\', 'u', '0', '0', hex[c >> 4], hex[c & 15]};
+            memcpy(to, escape, sizeof escape);
+            to += sizeof escape;
+            continue;
+        }
+        if (c == '"' || c == '\\')
+            *to++ = '\\';
+        *to++ = (char)c;
+    }
+    return to;
+}
+
 void json_write_text(struct bytebuf *out, const char *name, struct span text)
 {
-    size_t from = 0;
     json_write_name(out, name);
     bytebuf_append(out, "\"", 1);
-    for (size_t at = 0; at < text.bytes; at++) {
-        uint8_t c = text.data[at];
-        if (c >= 0x20 && c != '"' && c != '\\' && c != 0x7f)
-            continue;
-        bytebuf_append(out, text.data + from, at - from);
-        bytebuf_printf(out, c == '"' || c == '\\' ? "\\%c" : "\\u%04x", c);
-        from = at + 1;
+    for (size_t at = 0; at < text.bytes; at += CHUNK_BYTES) {
+        const size_t bytes = text.bytes - at < CHUNK_BYTES ? text.bytes - at : CHUNK_BYTES;
+        if (out->has_failed || !bytebuf_reserve(out, out->bytes + ESCAPE_BYTES_MAX * bytes + 1))
+            return;
+        const char *end = escape_text(span_of(text.data + at, bytes), out->data + out->bytes);
+        out->bytes = (size_t)(end - out->data);
     }
-    if (text.bytes > 0) /* an empty span may have no data */
-        bytebuf_append(out, text.data + from, text.bytes - from);
     bytebuf_append(out, "\"", 1);
 }
 

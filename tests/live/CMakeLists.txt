@@ -61,7 +61,8 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       examples_go_service examples_quickstart examples_shop
       http_clients http_events http_examples http_openapi integrations_accounts integrations_archive
       integrations_accounts_service
-      integrations_bridge limits_allocations limits_instructions limits_memory logins_browser_tokens
+      integrations_bridge limits_allocations limits_growth limits_instructions limits_memory
+      logins_browser_tokens
       logins_libraries_of_others logins_oidc monitoring_dashboard monitoring_metrics_cost
       monitoring_prometheus moves_absence moves_matrix mqtt_clients mqtt_javascript
       partitions_sessions partitions_writers scale_losses security_connection_numbers

@@ -48,6 +48,32 @@ Test(json_slice, arrays_are_taken_apart)
     expect_parts("[[[[]]]]|", "[[[[[]]]]]", false);
 }
 
+/* Text is processed by words and in chunks, so a special byte must work at every offset. */
+Test(json_slice, every_ascii_byte_survives_at_every_offset)
+{
+    enum { BYTES = 1050, EDGE = 40 };
+    struct bytebuf page = {};
+    uint8_t given[BYTES], decoded[BYTES + 32];
+    for (size_t at = 0; at < BYTES - 1; at = at == EDGE ? BYTES - EDGE : at + 1) {
+        for (unsigned byte = 0; byte < 128; byte++) {
+            memset(given, 0xdc, sizeof given); /* a backslash, but for its high bit */
+            given[at] = given[at + 1] = (uint8_t)byte;
+            bytebuf_reset(&page);
+            json_write_open(&page, nullptr, '[');
+            json_write_text(&page, nullptr, span_of(given, sizeof given));
+            json_write_close(&page, ",\"next\"]");
+            const size_t escapes = byte < 0x20 || byte == 0x7f ? 5 : byte == '"' || byte == '\\';
+            struct span rest = span_of(page.data, page.bytes), string, text;
+            cr_assert(json_slice_next_element(&rest, &string));
+            cr_assert_eq(string.bytes, BYTES + 2 + 2 * escapes, "%u at %zu", byte, at);
+            cr_assert(json_slice_text(string, decoded, &text) &&
+                          span_equal(text, span_of(given, sizeof given)),
+                      "%u at %zu", byte, at);
+        }
+    }
+    bytebuf_clear(&page);
+}
+
 static void expect_text(const char *wanted, const char *string)
 {
     uint8_t text[64];
