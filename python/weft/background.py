@@ -104,6 +104,7 @@ class Background(asyncio.SelectorEventLoop):
     def run(self, work: Work[Result]) -> Result:
         """Awaits work() in the loop, in a copy of the caller's context, and returns its result. An
         exception in the waiting thread, such as KeyboardInterrupt, cancels it."""
+        __tracebackhide__ = True  # for pytest
         if self.pid != os.getpid():
             raise Error(Code.SESSION_CLOSED, "it belongs to the parent process since fork()",
                         is_sent=False)
@@ -124,12 +125,14 @@ class Background(asyncio.SelectorEventLoop):
                 task.cancel()
 
         try:
-            done: asyncio.Task[Result] = _wait(partial(self.call_soon_threadsafe, begin))
+            done: asyncio.Task[Result] = _wait(lambda wake: self.call_soon_threadsafe(begin, wake))
         except BaseException:
             self.call_soon_threadsafe(cancel)
             raise
         try:
             return done.result()
+        except Error as why:  # the loop's frames would only bury the program's call
+            raise why.with_traceback(None)
         finally:  # an error's traceback refers to this frame
             del done
             tasks.clear()

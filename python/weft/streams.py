@@ -107,6 +107,17 @@ class Reader:
             self._acknowledge()
         return value_decode(self._type, piece)
 
+    async def wait_for_first(self) -> None:
+        """Waits until the first piece or the end has arrived. Raises a failure before a piece."""
+        try:
+            while not (self._pieces or self._messages or self._is_over):
+                await self._wait()
+        except asyncio.CancelledError:
+            self.stop()
+            raise
+        if self._failure is not None and not (self._pieces or self._messages):
+            raise self._error()
+
     def _open_message(self) -> None:
         self._type, body = self._messages.popleft()
         try:

@@ -30,6 +30,7 @@ Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")
 
 CONCURRENCY = 8  # the default for a handler, each of whose calls takes a thread
+__tracebackhide__ = True  # pytest shows the program's call instead
 
 
 def _blocking(method: Callable[Concatenate[Client, Arguments], Coroutine[Any, Any, Result]],
@@ -60,14 +61,17 @@ def _registering(method: Callable[Concatenate[Client, Arguments], Coroutine[Any,
 def _streaming(method: Callable[Concatenate[Client, Arguments], Stream]
                ) -> Callable[Concatenate[SyncClient, Arguments], SyncStream]:
     async def begin(client: Client, *given: Any, **named: Any) -> Stream:
-        return await method(client, *given, **named).__aenter__()
+        stream = method(client, *given, **named)
+        await stream._reader.wait_for_first()  # a web framework can still send an error page
+        return stream
 
     @wraps(method)
     def call(self: SyncClient, /, *given: Any, **named: Any) -> SyncStream:
         return SyncStream(start_loop(), self._call(begin, given, named), self)
 
-    call.__doc__ = """Sends a request, and returns the pieces of its response for a `for` loop.
-        Leaving the loop cancels the handler. The options are those of Client.stream()."""
+    call.__doc__ = """Sends a request, waits for the first piece, and returns the pieces for a `for`
+        loop. A failure before that piece raises Error here, and a later one in the loop. Leaving
+        the loop cancels the handler. The options are those of Client.stream()."""
     return cast(Any, call)  # type: ignore[no-any-return]
 
 

@@ -102,7 +102,7 @@ class SyncStream(SyncIterator[Any]):
 
     @property
     def headers(self) -> tuple[Header, ...]:
-        """The response's headers: from the first piece on those that were set before it, and at the
-        end all of them."""
+        """The response's headers: those that were set before the first piece, and at the end all
+        of them."""
         headers: tuple[Header, ...] = self._source.headers
         return headers

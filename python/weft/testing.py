@@ -71,6 +71,9 @@ class Node:
                 [*command, f"--name={name}", "--config=-"], stdin=config, stdout=self._log,
                 stderr=self._log, env=environment, process_group=group)
 
+    def __repr__(self) -> str:
+        return f"<{self.name} at {self.address}>"
+
     @property
     def pid(self) -> int:
         """The ID of its process."""

@@ -11,7 +11,8 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SKIPPED = 77
 # Each group is checked by itself, as its modules find each other by their folder.
-TYPED = [["python/weft"], ["examples/shop"], ["examples/http/price.py", "docs/pictures/peers.py"],
+TYPED = [["python/weft", "tests/python/typed_calls.py"],
+         ["examples/shop"], ["examples/http/price.py", "docs/pictures/peers.py"],
          ["examples/chat/backend.py"], ["tests/lint/ownership.py", "tests/lint/structure.py"],
          ["examples/accounts", "--ignore-missing-imports"],  # Debian 12's argon2 has no types
          ["examples/archive"], ["docs/pictures/timeline.py"],

@@ -124,11 +124,15 @@ def streams_and_subscriptions_are_iterators(mesh):
             ended.set()
 
     with connect(start(mesh)) as client, ThreadPoolExecutor(1) as pool:
+        fails(Code.NO_HANDLER, client.stream, "count")
+        client.handle("none", lambda _: iter(()))
+        check(list(client.stream("none")) == [], "a stream may be empty")
         client.handle("count", count)
         stream = client.stream("count", 3)
+        check(stream.headers == (("unit", "1"),), "the headers precede the loop")
         check([next(stream) for _ in range(3)] == [0, 1, 2] and len(threads) == 1, "one thread")
         why = fails(Code.HANDLER_ERROR, next, stream)
-        check(why.incomplete and why.app_code == "END" and stream.headers == (("unit", "1"),), why)
+        check(why.incomplete and why.app_code == "END", why)
         ended.clear()
         stream = client.stream("count", 10 ** 9, window=100)
         for _ in stream:
