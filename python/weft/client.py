@@ -59,13 +59,14 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         self._shutdown = Shutdown(self._session, [self._at_work, self._deciding], self._stopping,
                                   self._inbox)
         self._closer: asyncio.Task[None] | None = None  # of shutdown(), which may be cancelled
+        self._is_closing = False  # the program has asked for that
         self._session.closed.add_done_callback(self._log_end)
 
     def _log_end(self, closed: asyncio.Future[Closed]) -> None:
         """Logs an end that the program has not asked for, and might otherwise never notice."""
         session, why = self._session, closed.result()
         if (why.reason != Reason.CLOSED_BY_CLIENT and session.opened.done() and
-                not session.is_abandoned):
+                not (session.is_abandoned or self._is_closing)):
             LOG.warning("the session is closed permanently (%s): %s", why.reason, why.text)
 
     async def open(self) -> None:
@@ -179,6 +180,7 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         if self._task is not None and asyncio.get_running_loop() is not self._session.loop:
             self._session.check_loop()
             return self._session.is_delivered  # its task cannot be awaited here
+        self._is_closing = not self._session.closed.done()
         await self._session.leave(detach, fire_will)
         if self._task is not None:
             self._task.cancel()

@@ -63,7 +63,8 @@ def serve(mesh, calls, *words, prelude=""):
         check(get("/stream") == "ab", "a worker streams from its own handler")
         server.signal(signal.SIGTERM)
         check(server.wait_exit() == 0, server.log())
-        check(not re.search("Traceback|Task|ERROR|confirmed", server.log()), server.log())
+        # gunicorn and gevent have tracebacks of their own in some versions.
+        check(not re.search("/weft/|destroyed|ERROR|confirmed", server.log()), server.log())
         wait_until(lambda: len(client.list_sessions().rows) == 1, "all its sessions are closed")
     return senders
 
