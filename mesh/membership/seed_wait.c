@@ -87,6 +87,26 @@ void seed_wait_refused(struct membership *membership, const char address[ADDRESS
     memcpy(wait->refusing, address, sizeof wait->refusing);
 }
 
+static bool leads_to_other_member(const struct membership *membership, struct span address)
+{
+    const struct context *context = membership->context;
+    const struct link *link = links_at_address(context->links, address);
+    if (link != NULL && link->instance != context->instance &&
+        is_live_instance(membership, link->instance))
+        return true;
+    return !span_equal(address, span_text(context->config->gossip_address)) &&
+           seed_wait_has_member_at(membership, address);
+}
+
+void seed_wait_met_ready_member(struct membership *membership)
+{
+    const struct seed_report *report = &membership->seed_report;
+    struct seed_wait *wait = &membership->seed_wait;
+    for (uint32_t i = 0; i < report->count && !wait->has_joined_ready; i++)
+        wait->has_joined_ready =
+            leads_to_other_member(membership, span_text(report->list[i].address));
+}
+
 const char *seed_wait_refusing(const struct membership *membership)
 {
     const struct seed_wait *wait = &membership->seed_wait;
@@ -95,7 +115,7 @@ const char *seed_wait_refusing(const struct membership *membership)
     uint32_t expect = membership->context->config->expect;
     if (now_ns < wait->refused_until_ns)
         return wait->refusing;
-    if (live == 1)
+    if (live == 1 || wait->has_joined_ready)
         return NULL;
     /* The default of `expect` is met by any group, so only a higher value decides a tie. */
     uint32_t refusers_min = expect > 1 && live >= expect ? live + 1 : live;

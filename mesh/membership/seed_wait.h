@@ -9,6 +9,10 @@
  * that are refused may also find each other. They go on only if they outnumber the refusing seeds,
  * because one seed with a wrong key must not stop a new cluster. If the numbers are equal, they go
  * on if `expect` is set and asks for no more.
+ *
+ * Refusals no longer count once a seed has led to a cluster with a ready member: the node has then
+ * found its cluster, and the other seeds are outdated. A ready member that has merely joined this
+ * node proves nothing, because it may have had no other seed, and so never saw the refusals.
  * Memory: fixed size, in struct membership. */
 #ifndef WEFT_MESH_MEMBERSHIP_SEED_WAIT_H
 #define WEFT_MESH_MEMBERSHIP_SEED_WAIT_H
@@ -30,7 +34,8 @@ struct seed_wait {
         bool has_repeated;
     } refusers[SEED_WAIT_REFUSERS_MAX];
     bool is_established, is_ready;
-    bool has_found_all; /* all seeds and remembered peers have been members at one time */
+    bool has_joined_ready; /* a seed has led to a cluster with a ready member */
+    bool has_found_all;    /* all seeds and remembered peers have been members at one time */
 };
 
 /* Returns whether a live member, or this node, is known to have answered at the seed's address. */
@@ -48,6 +53,9 @@ void seed_wait_update(struct membership *membership);
 
 /* Records that the seed at this address has refused the node or its key. */
 void seed_wait_refused(struct membership *membership, const char address[ADDRESS_BYTES_MAX + 1]);
+
+/* Records that a member has reported that it is ready. */
+void seed_wait_met_ready_member(struct membership *membership);
 
 /* Returns the address of a seed whose refusal keeps this node unready, or NULL. */
 const char *seed_wait_refusing(const struct membership *membership);

@@ -108,6 +108,21 @@ def refused_nodes_form_no_cluster_of_their_own(mesh):
             wait_unready(node, REFUSED)
 
 
+def seeds_of_other_clusters_do_not_outweigh_a_serving_member(mesh):
+    others = [mesh.start(f"other{i}", "--set", f"cluster=other{i}") for i in range(3)]
+    a = mesh.start("a")
+    mesh.wait_ready(a, *others)
+    a.signal(signal.SIGSTOP)  # so that the refusals come first
+    b = _web.start(mesh, "b", seeds=[*others, a])
+    wait_until(lambda: _web.ask(b, "/readyz") == REFUSED, "the other clusters refuse it")
+    a.signal(signal.SIGCONT)
+    mesh.wait_ready(b)
+    # This member begins to serve only after the joiner has synchronized with it.
+    c = mesh.start("c", "--set", "cluster=late", "--expect", "2")
+    d = mesh.start("d", "--set", "cluster=late", seeds=[*others, c])
+    mesh.wait_ready(c, d)
+
+
 def failed_seeds_are_named_before_the_node_is_ready(mesh):
     a = mesh.start("a")
     mesh.wait_ready(a)
@@ -185,6 +200,7 @@ run_tests([a_strict_node_serves_alone_only_with_data,
            a_seed_that_cannot_connect_back_is_named_at_once,
            a_joiner_with_a_closed_forward_port_holds_up_no_other_node,
            refused_nodes_form_no_cluster_of_their_own,
+           seeds_of_other_clusters_do_not_outweigh_a_serving_member,
            failed_seeds_are_named_before_the_node_is_ready,
            # These come last, because Keys sets WEFT_KEY.
            every_kind_of_refusal_keeps_a_node_unready, a_frozen_seed_is_no_refusal])

@@ -231,6 +231,7 @@ VALID = [
     ("join_lineage", gossip("JOIN", 1, 1, mesh="weft", wire_min=1, wire_max=1, members=1,
                             member=Groups("member_record", [RECORD]), lineage=0x18BCFE5680012343)),
     ("swim_ack_starting", gossip("SWIM_ACK", 502, is_starting=True)),
+    ("swim_ack_ready", gossip("SWIM_ACK", 504, is_ready=True)),
     ("swim_ack_lineage", gossip("SWIM_ACK", 503, lineage=0x6553F10012345678)),
     ("challenge", gossip("CHALLENGE", 1, nonce=0x123456789, known_incarnation=0x100000004,
                          member=Groups("member_record", [RECORD]), is_open_newcomer=True)),

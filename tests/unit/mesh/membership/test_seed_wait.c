@@ -36,6 +36,35 @@ Test(seed_wait, refused_nodes_do_not_end_their_wait_by_joining_each_other)
     cr_assert_not(is_pair_refused(1, 1, 2));
 }
 
+/* Three seeds refuse node 1. One of the two nodes has the other as its seed. */
+static bool is_refused_beside(uint32_t joiner, bool is_other_ready)
+{
+    static const char others[][ADDRESS_BYTES_MAX + 1] = {"10.9.0.1:7311", "10.9.0.2:7311",
+                                                         "10.9.0.3:7311"};
+    struct world *world = world_new(2, 1);
+    world_seed(world, joiner, (const uint32_t[]){1 - joiner}, 1);
+    world_seed(world, 1 - joiner, (const uint32_t[]){1 - joiner}, 1);
+    world_start_all(world);
+    cr_assert(world_run_until(world, world_agrees, 5000));
+    if (is_other_ready)
+        membership_set_ready(world->nodes[0].membership);
+    for (uint32_t round = 0; round < 2; round++) {
+        for (uint32_t i = 0; i < 3; i++)
+            seed_wait_refused(world->nodes[1].membership, others[i]);
+        world_run_ms(world, 20000);
+    }
+    bool is_refused = membership_refusing_seed(world->nodes[1].membership) != nullptr;
+    world_destroy(&world);
+    return is_refused;
+}
+
+Test(seed_wait, refusals_end_only_when_a_seed_leads_to_a_ready_member)
+{
+    cr_assert_not(is_refused_beside(1, true));
+    cr_assert(is_refused_beside(1, false));
+    cr_assert(is_refused_beside(0, true), "that member has only joined the refused node");
+}
+
 Test(seed_wait, a_refused_node_does_not_end_the_wait_of_a_later_one)
 {
     static const char refusers[][ADDRESS_BYTES_MAX + 1] = {"10.9.0.1:7311", "10.9.0.2:7311"};
