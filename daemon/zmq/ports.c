@@ -121,8 +121,8 @@ static void find_outside(struct config *config, const char *listening,
         return;
     if (address_outside("::", found))
         config_warn(config,
-                    "host %s accepts only IPv4, but this machine has only IPv6 addresses; set host "
-                    "to :: so that other machines can reach the node",
+                    "host %s accepts only IPv4, but this machine has only IPv6 addresses, so the "
+                    "node advertises 127.0.0.1; set host to :: so that other machines can reach it",
                     listening);
     snprintf(found, ADDRESS_HOST_BYTES, "127.0.0.1");
 }
