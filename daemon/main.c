@@ -15,6 +15,7 @@
 #include "daemon/auth/jwt_check.h"
 #include "daemon/auth/keyring.h"
 #include "daemon/auth/password_hasher.h"
+#include "daemon/base/cores.h"
 #include "daemon/base/libc_overrides.h"
 #include "daemon/base/poller.h"
 #include "daemon/base/port_probe.h"
@@ -31,7 +32,7 @@
 #include "daemon/zmq/curve.h"
 #include "daemon/zmq/pacer.h"
 #include "daemon/zmq/ports.h"
-#include "daemon/zmq/socket_options.h"
+#include "daemon/zmq/socket_threads.h"
 #include "daemon/zmq/zap.h"
 
 /* More than a million descriptors would only make tables larger. With fewer than FDS_LEAST a node
@@ -39,6 +40,8 @@
 enum { FDS_MAX = 1 << 20, FDS_FEW = 1024, FDS_LEAST = 64 };
 
 static_assert(DEALERS_LINKS_MAX >= 2 * SETTING_MEMBERS_MAX, "members and seeds all have a link");
+static_assert(2 * SOCKET_THREADS_CLIENTS_MAX >= (int)CONFIG_CURVE_THREADS_MAX,
+              "all threads are paced");
 
 /* Time for the last messages to leave after the sockets are closed: the longest that one client can
  * delay the exit, plus a millisecond per LINGER_CLIENTS_PER_MS clients. Clients that miss the close
@@ -89,10 +92,19 @@ static void make_numbers_unpredictable(void)
  * initializes tables for all sockets up front, which for 10,000 peers takes a tenth of startup. */
 enum { PEERS_MAX = 1000 };
 
+static unsigned count_data_threads(const struct config *config, int fds_max)
+{
+    if (!config_has_curve(config))
+        return 1;
+    return config->curve_threads > 0 ? config->curve_threads
+                                     : socket_threads_choose(cores_usable(), fds_max);
+}
+
 /* Creates libzmq's context. Each peer needs six sockets: two DEALERs, and two ends of a monitor for
  * each. Routers and threads need some more. */
-static void *new_context(uint32_t members_max)
+static void *new_context(const struct config *config, int fds_max)
 {
+    uint32_t members_max = config->mesh.gossip.members_max;
     libc_overrides_hide_interfaces();
     void *context = zmq_ctx_new();
     if (context == NULL)
@@ -101,7 +113,7 @@ static void *new_context(uint32_t members_max)
     uint32_t peers = members_max < PEERS_MAX ? members_max : PEERS_MAX;
     uint32_t wanted = 6 * (peers + MESH_SEEDS_MAX) + 64;
     zmq_ctx_set(context, ZMQ_BLOCKY, 0);
-    zmq_ctx_set(context, ZMQ_IO_THREADS, SOCKET_OPTIONS_IO_THREADS);
+    socket_threads_configure(context, count_data_threads(config, fds_max));
     zmq_ctx_set(context, ZMQ_MAX_SOCKETS, wanted > (uint32_t)limit ? limit : (int)wanted);
     return context;
 }
@@ -347,7 +359,8 @@ static bool end_context(void *context, uint32_t clients)
 static int run(const struct options *options, struct config *config, struct ports *ports,
                struct files *files)
 {
-    bool has_descriptors = raise_descriptors() >= FDS_LEAST; /* before libzmq takes any */
+    int fds_max = raise_descriptors(); /* before libzmq takes any */
+    bool has_descriptors = fds_max >= FDS_LEAST;
     struct loop *loop = has_descriptors ? calloc(1, sizeof(*loop)) : NULL;
     if (loop == NULL) {
         keyring_destroy(&files->keyring);
@@ -368,7 +381,7 @@ static int run(const struct options *options, struct config *config, struct port
     gateway_init(&loop->gateway);
     loop->signals_fd = signals_open(); /* before libzmq's threads, which inherit what is blocked */
     zsys_handler_set(NULL);            /* czmq would take INT and TERM for itself */
-    void *context = sodium_init() >= 0 ? new_context(config->mesh.gossip.members_max) : NULL;
+    void *context = sodium_init() >= 0 ? new_context(config, fds_max) : NULL;
     if (loop->signals_fd < 0 || context == NULL) {
         keyring_destroy(&files->keyring);
         free(loop);

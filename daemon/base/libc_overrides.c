@@ -26,8 +26,8 @@ enum {
     /* Frames between nodes usually have at most 256 KiB; snapshot chunks, large values and client
      * frames are also below this threshold. */
     MMAP_THRESHOLD_BYTES = 4 * 1024 * 1024,
-    /* Free memory that each thread's heap keeps: a hundred full frames. Three threads allocate
-     * frames, so a node keeps up to three times this after a burst. */
+    /* Free memory that each thread's heap keeps: a hundred full frames. The loop and each of
+     * libzmq's threads allocate frames, so each may keep this much after a burst. */
     TRIM_THRESHOLD_BYTES = 16 * 1024 * 1024,
 };
 

@@ -4,6 +4,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,18 +12,28 @@
 
 enum { FIELDS_BEFORE_TIMES = 12 }; /* spaces in a task's `stat` between its name and utime */
 
-/* libzmq's threads have the order of socket_options_affinity. */
-static const char *choose_label(const char *name, long id)
+/* Names libzmq's threads by the table in daemon/zmq/socket_threads.h. */
+static void label_zmq_thread(uint8_t index, char label[THREAD_LOAD_NAME_BYTES])
 {
-    if (id == getpid())
-        return "main";
-    if (strcmp(name, "ZMQbg/IO/0") == 0)
-        return "zmq";
-    if (strcmp(name, "ZMQbg/IO/1") == 0)
-        return "zmq-gossip";
+    static const char *const first[] = {"zmq", "zmq-gossip", "zmq-peers"};
+    if (index < sizeof first / sizeof first[0])
+        (void)snprintf(label, THREAD_LOAD_NAME_BYTES, "%s", first[index]);
+    else
+        (void)snprintf(label, THREAD_LOAD_NAME_BYTES, "zmq%s-%d", index % 2 == 0 ? "-peers" : "",
+                       (index + 1) / 2);
+}
+
+static void label_thread(const char *name, long id, char label[THREAD_LOAD_NAME_BYTES])
+{
+    static const char zmq_prefix[] = "ZMQbg/IO/";
+    if (strncmp(name, zmq_prefix, strlen(zmq_prefix)) == 0) {
+        label_zmq_thread((uint8_t)strtoul(name + strlen(zmq_prefix), nullptr, 10), label);
+        return;
+    }
     bool is_named = strncmp(name, THREAD_LOAD_WEB_PREFIX, strlen(THREAD_LOAD_WEB_PREFIX)) == 0 ||
                     strcmp(name, THREAD_LOAD_PASSWORDS) == 0;
-    return is_named ? name : "other";
+    const char *text = is_named ? name : "other";
+    (void)snprintf(label, THREAD_LOAD_NAME_BYTES, "%.15s", id == getpid() ? "main" : text);
 }
 
 /* Returns false if the thread's file cannot be read. */
@@ -42,7 +53,7 @@ static bool read_thread(int tasks, long id, struct thread_load *load)
     if (name == NULL || at == NULL)
         return false;
     *name_end = '\0';
-    (void)snprintf(load->name, sizeof load->name, "%s", choose_label(name + 1, id));
+    label_thread(name + 1, id, load->name);
     unsigned long long user_ticks = strtoull(at, &at, 10), system_ticks = strtoull(at, NULL, 10);
     load->cpu_s = (double)(user_ticks + system_ticks) / (double)sysconf(_SC_CLK_TCK);
     return true;

@@ -16,8 +16,8 @@ struct thread_load {
     double cpu_s; /* since the start */
 };
 
-/* Lists `main`, `zmq`, `zmq-gossip`, each web thread, and the sums of the password hashers and of
- * all other threads. Returns their number, or 0 without /proc or a free descriptor. */
+/* Lists `main`, each thread of libzmq and of the web port, and the sums of the password hashers and
+ * of all other threads. Returns their number, or 0 without /proc or a free descriptor. */
 size_t thread_load_measure(struct thread_load loads[THREAD_LOADS_MAX]);
 
 #endif

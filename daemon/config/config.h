@@ -36,6 +36,7 @@ enum { CONFIG_PORT_CLIENTS = 7310, CONFIG_PORT_GOSSIP = 7311 };
 enum { CONFIG_PORT_WEB = 8310, CONFIG_PORT_MQTT = 1883, CONFIG_PORT_MQTT_TLS = 8883 };
 enum { CONFIG_PORT_MAX = 65533 }; /* of the clients; gossip and forward have the next two */
 enum { CONFIG_EXPECT_AUTO = 0 };
+enum { CONFIG_CURVE_THREADS_MAX = 16 };
 enum { CONFIG_TEXT_BYTES = 256, CONFIG_LIST_BYTES = 4096, CONFIG_ERROR_BYTES = 1024 };
 enum { CONFIG_VALUE_BYTES = CONFIG_PERMISSIONS_BYTES };        /* of any value as text */
 enum { CONFIG_WARNINGS_MAX = 16, CONFIG_WARNING_BYTES = 400 }; /* further ones are left out */
@@ -103,6 +104,9 @@ enum config_applies {
     X(CURVE_CLIENTS, "curve.clients", PATH, RELOAD, curve_clients, 0, 255,                         \
       "Directory with the public keys of clients. `any` accepts every key and leaves the "         \
       "decision to `auth.chain`.")                                                                 \
+    X(CURVE_THREADS, "curve.threads", NUMBER, RESTART, curve_threads, 0, CONFIG_CURVE_THREADS_MAX, \
+      "Threads that encrypt the client and forward ports, half of them for each. 0 selects one "   \
+      "per core, as an even number up to 8, within the CPU quota. With 1, both ports share it.")   \
     X(PORT, "port", NUMBER, RESTART, port, 0, 65533,                                               \
       "Client port N. Gossip uses N+1 and forwarding N+2. 0 selects free ports.")                  \
     X(ADVERTISE, "advertise", TEXT, RESTART, advertise, 0, 253,                                    \
@@ -630,7 +634,7 @@ struct config {
     uint32_t failures_per_address;                       /* a minute; 0: not limited */
     uint32_t port;
     bool web_on, web_clients, web_api, web_inline, web_proxy_protocol;
-    uint32_t web_port, web_threads;
+    uint32_t web_port, web_threads, curve_threads;
     char web_host[CONFIG_TEXT_BYTES], web_token_file[CONFIG_TEXT_BYTES];
     char web_cookie[CONFIG_TEXT_BYTES], web_proxies[CONFIG_LIST_BYTES];
     char web_names[CONFIG_LIST_BYTES], web_origins[CONFIG_LIST_BYTES];

@@ -1,9 +1,9 @@
 #include "daemon/gateway/gateway.h"
 
 #include "daemon/base/clock.h"
+#include "daemon/base/cores.h"
 
 #include <openssl/ssl.h>
-#include <sched.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -435,19 +435,11 @@ void gateway_flush(struct gateway *gateway, bool is_secret)
 
 /* -- the threads -- */
 
-static unsigned gateway_count_cores(void)
-{
-    cpu_set_t cores;
-    if (sched_getaffinity(0, sizeof(cores), &cores) != 0) /* more than the set has room for */
-        return CPU_SETSIZE;
-    return (unsigned)CPU_COUNT(&cores);
-}
-
 /* The loop and libzmq need cores too. An idle thread costs little, so half of the cores is not too
  * many even with few browsers. */
 static unsigned gateway_count_threads(const struct config *config)
 {
-    unsigned half = gateway_count_cores() / 2;
+    unsigned half = cores_allowed() / 2;
     if (config->web_threads > 0)
         return config->web_threads;
     if (half == 0)
@@ -459,7 +451,7 @@ static bool gateway_is_inline(const struct config *config)
 {
     if (config->origins[CONFIG_WEB_INLINE] != CONFIG_DEFAULT)
         return config->web_inline;
-    return config->web_threads == 0 && gateway_count_cores() <= GATEWAY_INLINE_CORES_MAX;
+    return config->web_threads == 0 && cores_allowed() <= GATEWAY_INLINE_CORES_MAX;
 }
 
 static void gateway_share_settings(struct gateway *gateway, const struct config *config,

@@ -303,8 +303,9 @@ static void metrics_threads(struct bytebuf *out)
     size_t count = thread_load_measure(loads);
     metrics_text_start(
         out, "thread_cpu_seconds_total", "counter",
-        "CPU time by thread: main, zmq, zmq-gossip, web-N, and the sums passwords and "
-        "other. A single thread is saturated at a rate of 1.");
+        "CPU time by thread: main, zmq, zmq-gossip, web-N, with CURVE also zmq-N, zmq-peers and "
+        "zmq-peers-N, and the sums passwords and other. A single thread is saturated at a rate of "
+        "1.");
     for (size_t i = 0; i < count; i++)
         bytebuf_printf(out, "weft_thread_cpu_seconds_total{thread=\"%s\"} %.15g\n", loads[i].name,
                        loads[i].cpu_s);

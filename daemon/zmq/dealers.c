@@ -32,6 +32,7 @@
 #include "daemon/zmq/curve.h"
 #include "daemon/zmq/socket_monitor.h"
 #include "daemon/zmq/socket_options.h"
+#include "daemon/zmq/socket_threads.h"
 
 enum {
     DEALERS_BUDGET = 16, /* replies read from one link at a time */
@@ -95,7 +96,6 @@ static struct dealer *dealers_find(const struct dealers *dealers, uint32_t numbe
 
 static bool set_socket_options(void *socket, enum channel channel, bool is_v6)
 {
-    uint64_t threads = socket_options_affinity(channel);
     int64_t bytes_max = GOSSIP_FRAME_BYTES_MAX + 64; /* replies only; encryption adds 33 */
     return socket_options_set(socket, ZMQ_IMMEDIATE, 1) &&
            socket_options_set(socket, ZMQ_SNDHWM, 64) &&
@@ -109,7 +109,6 @@ static bool set_socket_options(void *socket, enum channel channel, bool is_v6)
            socket_options_set(socket, ZMQ_TCP_KEEPALIVE_CNT, 3) &&
            socket_options_set(socket, ZMQ_TCP_MAXRT, 15000) &&
            socket_options_set(socket, ZMQ_IPV6, is_v6) &&
-           zmq_setsockopt(socket, ZMQ_AFFINITY, &threads, sizeof(threads)) == 0 &&
            zmq_setsockopt(socket, ZMQ_MAXMSGSIZE, &bytes_max, sizeof(bytes_max)) == 0;
 }
 
@@ -190,6 +189,8 @@ static bool dealers_dial(struct dealers *dealers, struct dealer *dealer)
     dealer->monitor = socket_monitor_open(dealers->context, dealer->socket, events);
     if (dealer->monitor != NULL &&
         set_socket_options(dealer->socket, dealer->channel, address_is_v6(dealer->address.host)) &&
+        socket_threads_assign(dealer->socket,
+                              socket_threads_of(dealers->context, dealer->channel)) &&
         set_reconnect_interval(dealer->socket, dealer->redial_ms) &&
         (dealer->server == NULL ||
          curve_dial(dealer->socket, dealers->keyring, dealer->server->public_key)) &&

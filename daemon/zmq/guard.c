@@ -8,6 +8,7 @@
 #include "common/keyfile.h"
 #include "daemon/base/address.h"
 #include "daemon/zmq/socket_monitor.h"
+#include "daemon/zmq/socket_threads.h"
 #include "mesh/mesh.h"
 
 /* Protects libzmq from connections that it would keep forever:
@@ -31,6 +32,7 @@
 enum {
     GUARD_INSPECTIONS_PER_S_MAX = 200, /* round robin, unless memory has grown */
     GUARD_INSPECTIONS_MAX = 500,       /* at once; each takes 2 to 3 us */
+    GUARD_ACCEPTED_WAIT_MS = 500, /* for a listener that was preempted; the frame is lost then */
     GUARD_SAFE_FRAMES = 4,
     GUARD_SILENT_SHARE = 3,
     GUARD_RSS_STEP_BYTES = 16 * 1024 * 1024,
@@ -98,14 +100,16 @@ bool guard_init(struct guard *guard, int fds_max)
 void guard_clear(struct guard *guard)
 {
     connection_table_clear(&guard->connections);
-    for (int i = 0; i < GUARD_CHANNELS; i++)
+    for (int i = 0; i < GUARD_CHANNELS; i++) {
         socket_monitor_close(&guard->monitors[i]);
+        accept_order_clear(&guard->orders[i]);
+    }
     process_cpu_timer_close(&guard->cpu_timer);
     process_close(&guard->process);
 }
 
 bool guard_watch(struct guard *guard, void *context, void *socket, enum channel channel,
-                 struct poller *poller)
+                 uint16_t port, struct poller *poller)
 {
     int events = ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_ACCEPT_FAILED | ZMQ_EVENT_DISCONNECTED |
                  ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH;
@@ -115,6 +119,10 @@ bool guard_watch(struct guard *guard, void *context, void *socket, enum channel 
     if (guard->monitors[channel] != NULL) /* left from a port that was in use */
         poller_remove(poller, poller_socket_fd(guard->monitors[channel]));
     socket_monitor_close(&guard->monitors[channel]);
+    accept_order_clear(&guard->orders[channel]);
+    if (__builtin_popcountll(socket_threads_of(context, channel)) > 1 &&
+        !accept_order_init(&guard->orders[channel], port, guard->fds_max))
+        return false;
     guard->monitors[channel] = socket_monitor_open(context, socket, events);
     return guard->monitors[channel] != NULL &&
            poller_add(poller, poller_socket_fd(guard->monitors[channel]), POLLER_MONITOR, channel);
@@ -248,8 +256,12 @@ static void guard_disconnected(struct guard *guard, enum channel channel, int fd
                                struct core_input *core)
 {
     struct connection *connection = connection_table_at(&guard->connections, fd);
-    bool has_failed = guard->has_failed[channel];
-    guard->has_failed[channel] = false;
+    /* Another thread may report the end of a working connection between a failure and its end. */
+    bool is_unrelated = accept_order_unreported_max(&guard->orders[channel]) > 0 &&
+                        connection != NULL && connection->channel == channel &&
+                        connection->has_number;
+    bool has_failed = guard->failed[channel] > 0 && !is_unrelated;
+    guard->failed[channel] -= has_failed;
     if (connection == NULL)
         return;
     core_input_count(core, COUNTER_connections_closed, 1);
@@ -279,15 +291,18 @@ static void guard_handle_event(struct guard *guard, enum channel channel,
     switch (event->event) {
     case ZMQ_EVENT_ACCEPTED:
         guard_accepted(guard, channel, event->value, core);
+        if (accept_order_accepted(&guard->orders[channel], event->value))
+            guard_disconnected(guard, channel, event->value, core);
         break;
     case ZMQ_EVENT_DISCONNECTED:
-        guard_disconnected(guard, channel, event->value, core);
+        if (accept_order_disconnected(&guard->orders[channel], event->value))
+            guard_disconnected(guard, channel, event->value, core);
         break;
     case ZMQ_EVENT_ACCEPT_FAILED:
         core_input_count(core, COUNTER_accept_failures, 1);
         break;
     default: /* one of the three events for a failed handshake; "disconnected" follows at once */
-        guard->has_failed[channel] = true;
+        guard->failed[channel]++;
         core_input_count(core, COUNTER_connections_failed, 1);
     }
 }
@@ -303,8 +318,23 @@ void guard_drain(struct guard *guard, struct core_input *core)
     }
 }
 
-/* "accepted" comes before the first frame, so after guard_drain the record exists. But if the
- * connection has ended meanwhile, its descriptor may belong to another one. */
+/* This waits as for a mutex: the listener is a thread of this process, and needs only a core to
+ * send the event (accept_order.h). The frames of ports with one thread never wait. */
+uint32_t guard_await_accepted(struct guard *guard, enum channel channel, int fd,
+                              struct core_input *core)
+{
+    const struct accept_order *order = &guard->orders[channel];
+    guard_drain(guard, core);
+    for (int ms = 0; ms < GUARD_ACCEPTED_WAIT_MS && accept_order_is_outstanding(order, fd); ms++) {
+        zmq_pollitem_t monitor = {.socket = guard->monitors[channel], .events = ZMQ_POLLIN};
+        (void)zmq_poll(&monitor, 1, 1);
+        guard_drain(guard, core);
+    }
+    return guard->accepted[channel] + accept_order_unreported_max(order);
+}
+
+/* After guard_await_accepted the record exists. But if the connection has ended meanwhile, its
+ * descriptor may belong to another one. */
 struct connection *guard_first_frame(struct guard *guard, enum channel channel, uint32_t number,
                                      int fd, struct core_input *core)
 {

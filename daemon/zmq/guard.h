@@ -12,6 +12,7 @@
 #include "daemon/base/overload_log.h"
 #include "daemon/base/poller.h"
 #include "daemon/base/process.h"
+#include "daemon/zmq/accept_order.h"
 #include "daemon/zmq/connection_table.h"
 #include "daemon/zmq/key_mismatch.h"
 #include "proto/envelope.h"
@@ -32,6 +33,7 @@ struct guard {
     const struct keyring *keyring; /* NULL: no keys are in use */
     struct key_mismatch key_mismatch;
     void *monitors[GUARD_CHANNELS];
+    struct accept_order orders[GUARD_CHANNELS];
     int fds_max;
     uint32_t message_bytes_max; /* of clients */
     int position;               /* the next descriptor to inspect */
@@ -40,7 +42,7 @@ struct guard {
     struct process process;
     struct cpu_timer cpu_timer;        /* if closed, inspections never slow down */
     uint64_t inspected_ns, inspect_ns; /* the last inspection; when the next one is due */
-    bool has_failed[GUARD_CHANNELS];   /* a handshake: its connection is the next to close */
+    uint32_t failed[GUARD_CHANNELS];   /* handshakes whose connections are the next to close */
     uint32_t accepted[GUARD_CHANNELS]; /* connections since the start, modulo 2^32 */
     uint64_t rejected;                 /* connections not accepted, since that was last logged */
     uint64_t next_log_ns;
@@ -87,15 +89,21 @@ bool guard_exceeds_share(uint64_t bytes, uint64_t all_bytes, uint32_t open);
 bool guard_init(struct guard *guard, int fds_max);
 void guard_clear(struct guard *guard);
 
-/* Watches a socket. Call it before the socket is bound. Returns false with errno. */
+/* Watches a socket. Call it before the socket is bound to that port. Returns false with errno. */
 bool guard_watch(struct guard *guard, void *context, void *socket, enum channel channel,
-                 struct poller *poller);
+                 uint16_t port, struct poller *poller);
 
 /* Handles all events of the monitors. */
 void guard_drain(struct guard *guard, struct core_input *core);
 
-/* Returns the record for a new number whose first frame came from fd. Call guard_drain just before.
- * Returns NULL if the frame is to be dropped: no memory, or the connection has ended. */
+/* Handles all events up to the "accepted" of a descriptor from which a first frame has come.
+ * Returns how many connections the port has accepted at most, modulo 2^32. */
+uint32_t guard_await_accepted(struct guard *guard, enum channel channel, int fd,
+                              struct core_input *core);
+
+/* Returns the record for a new number whose first frame came from fd. Call guard_await_accepted
+ * just before. Returns NULL if the frame is to be dropped: no memory, or the connection has ended.
+ * */
 struct connection *guard_first_frame(struct guard *guard, enum channel channel, uint32_t number,
                                      int fd, struct core_input *core);
 

@@ -14,6 +14,7 @@
 #include "daemon/zmq/curve.h"
 #include "daemon/zmq/socket_monitor.h"
 #include "daemon/zmq/socket_options.h"
+#include "daemon/zmq/socket_threads.h"
 #include "proto/kind.h"
 
 /* The monitor's "disconnected" is only a hint, because earlier frames are still delivered. The
@@ -42,7 +43,6 @@ static bool set_socket_options(void *socket, const struct guard *guard, enum cha
                                bool is_v6)
 {
     bool is_client = channel == CHANNEL_CLIENT;
-    uint64_t threads = socket_options_affinity(channel);
     int64_t bytes_max = guard_frame_bytes_max(guard, channel) + 64; /* encryption adds 33 */
     return socket_options_set(socket, ZMQ_ROUTER_MANDATORY, is_client) &&
            socket_options_set(socket, ZMQ_ROUTER_HANDOVER, 0) &&
@@ -58,7 +58,6 @@ static bool set_socket_options(void *socket, const struct guard *guard, enum cha
            socket_options_set(socket, ZMQ_TCP_KEEPALIVE_CNT, 3) &&
            socket_options_set(socket, ZMQ_TCP_MAXRT, is_client ? 30000 : 15000) &&
            socket_options_set(socket, ZMQ_IPV6, is_v6) &&
-           zmq_setsockopt(socket, ZMQ_AFFINITY, &threads, sizeof(threads)) == 0 &&
            zmq_setsockopt(socket, ZMQ_MAXMSGSIZE, &bytes_max, sizeof(bytes_max)) == 0;
 }
 
@@ -122,8 +121,9 @@ bool router_open(struct router *router, void *context, enum channel channel,
     if (router->socket == NULL)
         return false;
     if (set_socket_options(router->socket, guard, channel, address_is_v6(address->host)) &&
+        socket_threads_assign(router->socket, socket_threads_of(context, channel)) &&
         (guard->keyring == NULL || curve_serve(router->socket, guard->keyring, channel)) &&
-        guard_watch(guard, context, router->socket, channel, poller) &&
+        guard_watch(guard, context, router->socket, channel, address->port, poller) &&
         learn_first_number(router, context) &&
         bind_with_retry(router->socket, address, timeout_ns) &&
         poller_add(poller, poller_socket_fd(router->socket), POLLER_ROUTER, channel))
@@ -191,13 +191,13 @@ static struct connection *find_sender(struct router *router, struct guard *guard
         connection_table_find(&guard->connections, router->channel, number);
     if (connection != NULL)
         return connection;
-    guard_drain(guard, core);
-    if (!guard_is_router_assigned(number, router->first, guard->accepted[router->channel])) {
+    int fd = zmq_msg_get(frame, ZMQ_SRCFD);
+    uint32_t accepted = guard_await_accepted(guard, router->channel, fd, core);
+    if (!guard_is_router_assigned(number, router->first, accepted)) {
         reject_routing_id(guard, frame, core);
         return NULL;
     }
-    connection =
-        guard_first_frame(guard, router->channel, number, zmq_msg_get(frame, ZMQ_SRCFD), core);
+    connection = guard_first_frame(guard, router->channel, number, fd, core);
     bool is_accepted =
         connection != NULL &&
         guard_keys_authorize(guard, connection, zmq_msg_gets(frame, "User-Id"), core);
@@ -210,7 +210,7 @@ static void receive_frame(struct router *router, struct guard *guard, zmq_msg_t 
     uint32_t number = 0;
     bool is_multipart = drop_extra_parts(router, frame);
     if (!decode_routing_id(id, &number)) {
-        guard_drain(guard, core);
+        (void)guard_await_accepted(guard, router->channel, zmq_msg_get(frame, ZMQ_SRCFD), core);
         reject_routing_id(guard, frame, core);
         return;
     }

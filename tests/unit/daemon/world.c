@@ -3,7 +3,7 @@
 #include "daemon/auth/keyring.h"
 #include "daemon/zmq/connection_table.h"
 #include "daemon/zmq/curve.h"
-#include "daemon/zmq/socket_options.h"
+#include "daemon/zmq/socket_threads.h"
 
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
@@ -91,7 +91,7 @@ void *world_dial_as(enum channel channel, const char *name)
 
 /* -- */
 
-static void open_with(struct keyring *keyring)
+static void open_with(struct keyring *keyring, unsigned data_threads)
 {
     static struct config config;
     struct config_error error;
@@ -100,7 +100,7 @@ static void open_with(struct keyring *keyring)
     zsys_handler_set(NULL);
     cr_assert_geq(sodium_init(), 0);
     world.context = zmq_ctx_new();
-    zmq_ctx_set(world.context, ZMQ_IO_THREADS, SOCKET_OPTIONS_IO_THREADS);
+    socket_threads_configure(world.context, data_threads);
     config_defaults(&config);
     logger_open(&world.logger, 2);
     world.logger.level = LOGGER_ERROR;
@@ -124,12 +124,17 @@ static void open_with(struct keyring *keyring)
 
 void world_open(void)
 {
-    open_with(NULL);
+    open_with(NULL, 1);
+}
+
+void world_open_threads(void)
+{
+    open_with(NULL, 4);
 }
 
 void world_open_keys(void)
 {
-    open_with(world_keyring("a", "b", NULL));
+    open_with(world_keyring("a", "b", NULL), 4);
 }
 
 void world_close(void)

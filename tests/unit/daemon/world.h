@@ -44,7 +44,10 @@ extern struct world world;
 void world_open(void);
 void world_close(void);
 
-/* Does the same with keys: this node is "a", its peers are a and b, its client is ana, a trader. */
+/* Does the same with two I/O threads each for clients and peers. */
+void world_open_threads(void);
+
+/* Adds keys to that: this node is "a", its peers are a and b, its client is ana, a trader. */
 void world_open_keys(void);
 
 /* Return the pair of that name, created at its first use; a new keyring of node a with these peers

@@ -1,5 +1,6 @@
 #include "daemon/zmq/connection_table.h"
 #include "daemon/zmq/guard.h"
+#include "daemon/zmq/socket_monitor.h"
 
 #include "tests/unit/daemon/world.h"
 
@@ -283,4 +284,49 @@ Test(guard_reuse, late_events_of_a_client_leave_the_connection_of_a_peer_alone)
     report_client_event(ZMQ_EVENT_DISCONNECTED, fd);
     cr_assert_eq(fake_core_counted(COUNTER_connections_closed), 1);
     cr_assert(connection_table_at(&world.guard.connections, fd) == peer && peer->check_ns == 0);
+}
+
+/* -- a port with several I/O threads, whose listener reports late -- */
+
+TestSuite(guard_threads, .init = world_open_threads, .fini = world_close);
+
+Test(guard_threads, a_connection_that_ends_before_it_is_reported_leaves_no_record)
+{
+    int reused = world_connect(CHANNEL_GOSSIP); /* another socket has the descriptor by now */
+    cr_assert(world_until_counted(COUNTER_connections_accepted, 1));
+    report_client_event(ZMQ_EVENT_DISCONNECTED, reused);
+    report_client_event(ZMQ_EVENT_ACCEPTED, reused);
+    cr_assert_null(connection_table_at(&world.guard.connections, reused));
+    cr_assert_eq(fake_core_counted(COUNTER_connections_closed), 1);
+    report_client_event(ZMQ_EVENT_ACCEPTED, reused);
+    cr_assert_not_null(connection_table_at(&world.guard.connections, reused), "a later one stays");
+    close(reused);
+}
+
+Test(guard_threads, only_an_unreported_connection_of_the_port_is_awaited)
+{
+    const struct accept_order *order = &world.guard.orders[CHANNEL_CLIENT];
+    struct socket_monitor_event event;
+    uint64_t until_ns = 0;
+    int client = world_connect(CHANNEL_CLIENT);
+    while (!socket_monitor_next(world.guard.monitors[CHANNEL_CLIENT], &event))
+        cr_assert_not(world_patience_is_over(&until_ns));
+    cr_assert(accept_order_is_outstanding(order, event.value));
+    cr_assert_not(accept_order_is_outstanding(order, client));
+    cr_assert_not(accept_order_is_outstanding(order, -1));
+    cr_assert_not(accept_order_is_outstanding(&world.guard.orders[CHANNEL_GOSSIP], event.value));
+    report_client_event(event.event, event.value);
+    cr_assert_not(accept_order_is_outstanding(order, event.value));
+    close(client);
+}
+
+Test(guard_threads, a_failed_handshake_is_not_blamed_on_a_client_that_leaves_meanwhile)
+{
+    world_send(world_dial(CHANNEL_CLIENT, NULL), "hello", 0);
+    cr_assert(world_until_told(MESH_FRAME, 1));
+    const struct connection *client = connection_table_find(
+        &world.guard.connections, CHANNEL_CLIENT, fake_core_last(MESH_FRAME)->input.connection);
+    report_client_event(ZMQ_EVENT_HANDSHAKE_FAILED_AUTH, 400);
+    report_client_event(ZMQ_EVENT_DISCONNECTED, client->fd);
+    cr_assert_eq(world.guard.failed[CHANNEL_CLIENT], 1);
 }

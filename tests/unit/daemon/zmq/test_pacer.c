@@ -13,15 +13,21 @@ static struct poller poller;
 static struct pacer pacer;
 static struct core_input core;
 
-static void begin(void)
+static void open_pacer(unsigned data_threads)
 {
     context = zmq_ctx_new();
+    socket_threads_configure(context, data_threads);
     cr_assert(poller_open(&poller));
     pacer_open(&pacer, context, &poller);
-    cr_assert_not_null(pacer.out);
+    cr_assert_eq(pacer.lanes_count, (data_threads + 1) / 2);
     core.now_ns = CLOCK_S_NS;
     fake_core_updates = 0;
     fake_core_holds_updates = false;
+}
+
+static void begin(void)
+{
+    open_pacer(1);
 }
 
 static void end(void)
@@ -90,6 +96,27 @@ Test(pacer, marks_that_take_too_long_hold_nothing)
     cr_assert_eq(pacer.marks, 1);
     until_marks(0);
     cr_assert_not(fake_core_holds_updates);
+}
+
+static void begin_with_lanes(void)
+{
+    open_pacer(6);
+}
+
+TestSuite(pacer_lanes, .init = begin_with_lanes, .fini = end);
+
+Test(pacer_lanes, the_slowest_thread_holds_the_updates)
+{
+    pulled(3 * FRAMES - 1);
+    cr_assert_eq(pacer.marks, 0);
+    pulled(1);
+    pulled(UINT64_C(3) * FRAMES);
+    cr_assert(fake_core_holds_updates);
+    until_marks(0); /* so every lane has returned both */
+    cr_assert_not(fake_core_holds_updates);
+    pacer.lanes[2].marks = 2;
+    pulled(0);
+    cr_assert(fake_core_holds_updates);
 }
 
 Test(pacer, without_sockets_nothing_is_held)
