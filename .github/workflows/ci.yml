@@ -24,12 +24,12 @@ jobs:
       # Without git, the checkout would be an archive, from which the release cannot be built.
       - name: Install git
         run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the compatibility tests build the latest release from the history
           persist-credentials: false
-      - uses: azure/setup-helm@v4 # Debian has no package of it, and the chart's tests need it
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: azure/setup-helm@v5 # Debian has no package of it, and the chart's tests need it
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Install GCC, CMake and Node.js
@@ -41,7 +41,7 @@ jobs:
           .ci/run
       - name: Keep the logs
         if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: logs
           path: build/run/
