@@ -15,14 +15,14 @@ case $processor in
     aarch64) platform=linux-aarch64 ;;
     *) refuse "weft runs only on amd64 and arm64" ;;
 esac
-mkdir -p "$1/bin"
+mkdir -p "$1/bin" "$1/lib"
 folder=$(cd "$1" && pwd)
 packages=$folder/packages target=$processor-conda-linux-gnu
 
 micromamba create -q -y -p "$packages" --override-channels -c conda-forge \
     "gcc_impl_$platform=16" "gxx_impl_$platform=16" cmake=4.4 nodejs=26
 
-# Programs must link with the system's libraries and run without this folder. The packaged specs
+# C programs must link with the system's libraries and run without this folder. The packaged specs
 # would add it to their rpath, and would not search Debian's multiarch directories.
 for directory in "$packages/lib/gcc/$target"/*/; do
     rm -f "${directory}specs"
@@ -30,8 +30,15 @@ for directory in "$packages/lib/gcc/$target"/*/; do
     printf '%s\n\n*multilib:\n.:../lib:%s-linux-gnu ;\n\n' "$specs" "$processor" \
         >"${directory}specs"
 done
+# C++ programs need this compiler's runtime, which is newer than the system's. It gets a directory
+# of its own for their rpath, so that they still load all other libraries from the system. A static
+# copy would be a second runtime beside the one that libzmq loads.
+ln -sf "$packages/lib/libstdc++.so.6" "$packages/lib/libgcc_s.so.1" "$folder/lib/"
+printf '*link:\n+ %%{!static:%%{!static-pie:%%{!r:-rpath %s}}}\n\n' \
+    "$(printf '%s\n' "$folder/lib" | sed 's/[^[:alnum:]/._-]/\\&/g')" >"$folder/lib/c++.specs"
 for name in cc gcc c++ g++; do
-    printf '#!/bin/sh\nexec "%s" --sysroot=/ "$@"\n' "$packages/bin/$target-$name" \
+    case $name in *++) option="\"-specs=$folder/lib/c++.specs\" " ;; *) option= ;; esac
+    printf '#!/bin/sh\nexec "%s" --sysroot=/ %s"$@"\n' "$packages/bin/$target-$name" "$option" \
         >"$folder/bin/$name"
     chmod +x "$folder/bin/$name"
 done

@@ -42,6 +42,8 @@ for release in bookworm trixie; do
     mkdir -p "$root$place" && cp -al "$toolchain" "$root$place/" # it knows its own path
     quick_start "$release"
     inside 'build/release/bin/weftbench req --spawn 3 -d 1s --check' || fail "$release: weftbench"
+    printf '#include <print>\nint main() { std::println("{}", 1.5); }\n' >"$root/weft/new.cpp"
+    inside 'c++ -std=c++23 new.cpp && ./a.out' || fail "$release: a C++ program"
 done
 
 rm -r "$root"/usr/bin/{apt,dpkg}* "$root"/var/lib/{apt,dpkg} "$root/etc/debian_version"
