@@ -1,5 +1,5 @@
-# packages.sh - finds out which dependencies are missing, and installs them. Source it in the
-# top directory of the sources:
+# packages.sh - prepares a build: installs the missing dependencies, and removes build folders that
+# no longer fit them. Source it in the top directory of the sources:
 #
 #   . examples/packages.sh
 #   install_packages gcc cmake pkg-config || exit $?
@@ -217,4 +217,28 @@ install_packages() ( # a subshell, so that the caller keeps its variables
     packages_warn
     missing=
     [ -z "$unpackaged" ] || { packages_advise >&2; return 2; }
+)
+
+# remove_stale_build FOLDER [COMPILER] - removes a build folder that was configured with another
+# compiler, or for sources elsewhere. CMake would keep that compiler and its old version, or refuse
+# the folder. COMPILER is for a preset that names one. Its path must match too, because CMake
+# otherwise starts again without the preset's other variables.
+remove_stale_build() (
+    cache=$1/CMakeCache.txt compiler=${2:-${CC:-cc}}
+    [ -e "$cache" ] || return 0
+    version=$($compiler -dumpfullversion 2>/dev/null || $compiler -dumpversion) || return 0
+    recorded() { sed -n "s/^set($2 \"\(.*\)\")$/\1/p" "$1"/CMakeFiles/*/CMakeCCompiler.cmake; }
+    old_path=$(recorded "$1" CMAKE_C_COMPILER 2>/dev/null | sort -u)
+    old_version=$(recorded "$1" CMAKE_C_COMPILER_VERSION 2>/dev/null | sort -u)
+    # shellcheck disable=SC3013 # dash has -ef too
+    if [ ! "$(sed -n 's/^CMAKE_HOME_DIRECTORY:INTERNAL=//p' "$cache")" -ef . ]; then
+        reason="for sources in another directory"
+    elif [ ! -x "$old_path" ] || [ "$old_version" != "$version" ] ||
+        [ "$old_path" != "$(command -v "${2:-$old_path}")" ]; then
+        reason="with another compiler than $compiler $version"
+    else
+        return 0
+    fi
+    echo "Removing $1, which was configured $reason."
+    rm -rf "$1"
 )

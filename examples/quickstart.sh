@@ -126,9 +126,6 @@ programs=(weftd weftctl weftbench)
 # Otherwise build/release/bin gets links, which a later release build replaces with its programs.
 build() {
     local preset=quickstart program
-    # CMake refuses a build directory that has been moved.
-    grep -qsxF "CMAKE_HOME_DIRECTORY:INTERNAL=$PWD" build/quickstart/CMakeCache.txt ||
-        rm -rf build/quickstart
     [ ! -e build/release/CMakeFiles ] || preset=release
     cmake --preset "$preset" -DWEFT_TESTS=OFF &&
         cmake --build "build/$preset" -j "$(nproc)" --target "${programs[@]}" || return 1
@@ -146,6 +143,7 @@ if [ -z "$bin" ]; then
     . examples/packages.sh
     # shellcheck disable=SC2086 # a list of words on purpose
     PACKAGES_LOG=$state/log install_packages $PACKAGES_TO_BUILD || exit $?
+    remove_stale_build build/quickstart && remove_stale_build build/release || exit 1
     say "Building, which takes one to four minutes the first time. The log is in $log"
     { mkdir -p build && build >"$log" 2>&1; } || fail "the build failed" "$log"
     [ ! -L "$bin/weftd" ] || printf '%s\n' "This quick build is less optimized. For benchmarks:" \

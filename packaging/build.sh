@@ -10,6 +10,7 @@ cd "$(dirname "$0")/.."
 packages_need_debian || exit 2
 # shellcheck disable=SC2086 # a list of words on purpose
 install_packages $PACKAGES_TO_BUILD libcurl4-openssl-dev dpkg-dev file python3 || exit $?
+remove_stale_build build/release
 cmake --preset release -DWEFT_TESTS=OFF
 cmake --build --preset release
 cmake --build --preset release --target weft_bridge_modules ||

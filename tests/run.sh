@@ -86,6 +86,8 @@ fail() {
 # no debug information that no test reads. Use -DWEFT_LINES_ONLY=OFF for a debugger.
 configure() {
     local profile=$1 log=$logs/configure-$1.log options=(-DWEFT_TESTS=ON)
+    local -A compilers=([tsan]=gcc [fuzz]=clang-22) # as in CMakePresets.json
+    remove_stale_build "build/$profile" "${compilers[$profile]:-}"
     [ "$profile" = quick ] || options+=(-DWEFT_WERROR=ON) # a user's compiler may have new warnings
     [ "$profile" = quick ] || options+=(-DWEFT_UNITS_ONCE=ON)
     [ "$profile" != release ] || options+=(-DWEFT_LTO=ON) # as it is shipped, whatever the cache has
@@ -157,8 +159,8 @@ run_tests() {
 # build_tsan TARGET - only the daemon and the library have threads, so the tools are copied from the
 # release build.
 build_tsan() {
-    mkdir -p build/tsan/bin && cp build/release/bin/weft{ctl,bench} build/tsan/bin/ &&
-        configure tsan && build tsan "$1"
+    configure tsan && mkdir -p build/tsan/bin &&
+        cp build/release/bin/weft{ctl,bench} build/tsan/bin/ && build tsan "$1"
 }
 
 # weftctl starts slowly with sanitizers, so live tests use this one for repeated calls.
@@ -180,6 +182,7 @@ quick_build() {
 # The manual's commands use build/release. As in the quick start, it gets links until a release
 # build replaces them.
 link_as_release() {
+    remove_stale_build build/release
     [ ! -e build/release/CMakeFiles ] || return 0
     mkdir -p build/release/{bin,lib} &&
         ln -sfr build/quick/bin/* build/release/bin/ &&

@@ -3,7 +3,8 @@
 
 if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 16)
   message(FATAL_ERROR "weft needs GCC 16 or later, but ${CMAKE_C_COMPILER} is "
-    "${CMAKE_C_COMPILER_VERSION}; see docs/install.md#requirements.")
+    "${CMAKE_C_COMPILER_VERSION}; see docs/install.md#requirements. A build directory keeps its "
+    "compiler, so after installing another one, add --fresh or remove ${CMAKE_BINARY_DIR}.")
 endif()
 
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)

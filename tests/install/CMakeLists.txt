@@ -2,6 +2,12 @@
 # And on a bare machine, what installs the packages must keep its rules.
 if(WEFT_PROFILE STREQUAL "release")
   weft_test(install_packages LABEL install COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/packages.sh")
+  weft_test(install_stale_builds LABEL install
+    COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/stale_builds.sh")
+  weft_test(install_toolchain LABEL install
+    COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/toolchain.sh")
+  weft_test(install_workflows LABEL install
+    COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/workflows.sh")
   weft_long_test(install_first_run SUITE soak LABEL install
     COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/first_run.sh")
   if(TARGET weft_shared)

@@ -45,7 +45,8 @@ if(WEFT_PROFILE STREQUAL "dev")
     shellcheck -x -s bash examples/packages.sh examples/quickstart.sh packaging/archive/build.sh
     tests/install/archive.sh tests/install/first_run.sh tests/needs.sh tests/timed.sh
     tests/suites/report.sh packaging/bridge/modules.sh examples/dispatch/run.sh
-    tests/install/guest_root.sh tests/install/guest_services.sh)
+    tests/install/guest_root.sh tests/install/guest_services.sh packaging/toolchain.sh
+    tests/install/stale_builds.sh tests/install/toolchain.sh tests/install/workflows.sh)
   weft_test(static_javascript LABEL lint TIMEOUT 1500 COMMAND
     "${WEFT_PYTHON}" -B "${here}/javascript.py" --build "${CMAKE_BINARY_DIR}")
   foreach(tool analyzer cppcheck)
