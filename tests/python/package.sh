@@ -19,6 +19,8 @@ try() {
         "$place"/env/*) ;;
         *) echo "FAILED: $1: weft is $found"; exit 1 ;;
     esac
+    grep -qx 'weft.pytest_plugin = weft.pytest_plugin' "${found%/*}"-*.dist-info/entry_points.txt ||
+        { echo "FAILED: $1: pytest would not find the fixtures"; exit 1; }
     "$place/env/bin/pip" uninstall -q -y weft
     echo "installed $1"
 }
