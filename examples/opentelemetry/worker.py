@@ -27,6 +27,8 @@ async def main(server: str) -> None:
         discount = await client.request("discount")
         for item in request.value:
             with tracer.start_as_current_span(f"look up {item}"):
+                if item not in CENTS:
+                    raise weft.Fail(f"{item} has no price", app_code="UNKNOWN_ITEM")
                 cents = CENTS[item]
             yield cents - discount
 
