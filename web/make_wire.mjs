@@ -7,6 +7,10 @@ import { fileURLToPath } from 'node:url';
 const PAGES = ['protocol/sessions.md', 'protocol/requests.md', 'protocol/topics.md',
     'protocol/emit.md', 'protocol/login.md', 'protocol/control.md', 'protocol/grants.md',
     'errors.md'];
+// Pages load the tables, so these are short, and those that the client never reads are left out.
+export const UNUSED_TABLES = ['node_address', 'setting_row', 'verdict_row', 'explanation',
+    'backup_page', 'shared_document', 'shared_change'];
+const BITS = { 255: 8, 65535: 16, '2^32-1': 32, '2^64-1': '' };
 
 /** Finds each message's number and the name of its fields' table, and the tables. */
 function readMessages(text) {
@@ -28,15 +32,19 @@ function readMessages(text) {
             kinds[kind].table = kinds[borrowed[1]].table;
         }
         const row = line.match(/^\| (\d+) \| `(\w+)` \| (\w+) \| ([\w ]*?) ?\| ([\d^-]*) ?\|/);
-        if (row && table) table.push(describe(row.slice(1)));
+        if (row && table) table.push(row.slice(1));
     }
     return { kinds, tables };
 }
 
-function describe([tag, name, type, need, limit]) {
-    const most = limit === '2^64-1' ? '' : limit === '2^32-1' ? String(2 ** 32 - 1) : limit;
-    const mark = { required: '!', 'must understand': '?' }[need] ?? '';
-    return `${tag} ${name}${mark} ${type} ${most}`.trim();
+/** The client never writes the rows of a listing, so it needs no limits for them. */
+function describe(table, rows) {
+    return rows.map(([tag, name, type, need, limit], at) => {
+        const isNext = Number(tag) === Number(rows[at - 1]?.[0] ?? 0) + 1;
+        const mark = { required: '!', 'must understand': '?' }[need] ?? '';
+        const most = table.endsWith('_row') ? '' : BITS[limit] ?? ` ${limit}`;
+        return `${isNext ? '' : `${tag} `}${name}${mark} ${type}${most}`.trim();
+    }).join('\n');
 }
 
 /** Reads the `| number | `name` | .. |` rows below a heading. */
@@ -63,10 +71,11 @@ export function makeWire() {
     return '// wire.js - the tables in docs/reference/. Made by make_wire.mjs, not to be edited.\n'
         + print('KINDS', 'Kinds of messages: their numbers, and the tables of their fields.',
             Object.entries(kinds).map(([name, { number, table }]) =>
-                `    ${name}: { number: ${number}, table: '${table}' },`))
-        + print('TABLES', 'Fields: tag, name, type, limit. !: required; ?: must be understood.',
-            Object.entries(tables).map(([name, rows]) =>
-                `    ${name}: [\n${rows.map(row => `        '${row}',`).join('\n')}\n    ],`))
+                `    ${name}: [${number}${table && `, '${table}'`}],`))
+        + print('TABLES', 'A field per line: [tag] name type[bits of its limit] [limit]. The tag '
+            + 'defaults to the next one.\n *  !: required; ?: must be understood.',
+        Object.entries(tables).filter(([name]) => !UNUSED_TABLES.includes(name))
+            .map(([name, rows]) => `    ${name}: \`\\\n${describe(name, rows)}\`,`))
         + print('VERBS', 'What a COMMAND does.', readVerbs(text))
         + print('ERRORS', 'Outcomes and errors.', readNumbers(text, '## Outcomes and errors'))
         + print('REASONS', 'Why a session was closed.', readNumbers(text, '## Close reasons'));

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import { decodeFrame, encodeMessage, makeFrame, readGroups, readPack, writeGroups }
     from '../../web/client/codec.js';
-import { makeWire } from '../../web/make_wire.mjs';
+import { makeWire, UNUSED_TABLES } from '../../web/make_wire.mjs';
 
 const read = path => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 const vectors = JSON.parse(read('proto/vectors.json'));
@@ -32,6 +32,7 @@ function checkMessage(message, vector) {
 }
 
 function checkGroups(bytes, { of, list }) {
+    if (UNUSED_TABLES.includes(of)) return;
     const rows = readGroups(bytes, of);
     assert.deepEqual(rows.map(normal), list.map(normal));
     assert.equal(toHex(writeGroups(rows, of)), toHex(bytes));

@@ -101,7 +101,7 @@ test('an unfinished callback delays only its topic, and leaves the window open',
     await sleep(100);
     mesh.say(...series(marked, 1000), marked('b', 1), plain('c', 1), plain('c', 2));
     assert.equal(await after(100), 'a1 b1 c1 c2');
-    assert.equal((await mesh.all('GRANT')).at(-1).fields.messages_limit, 1022);
+    assert.equal((await mesh.all('GRANT')).at(-1).fields.messages_limit, 1024 - 5);
 });
 
 test('no callback follows stop() or close()', async context => {

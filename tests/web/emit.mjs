@@ -225,7 +225,8 @@ test('level 2 is processed once across a failover of a durable session', async c
 
 test('a position of a lost inbox is not acknowledged at the next node', async context => {
     const { mesh, subscribe, reconnect, acks } = await start(context), finish = [];
-    await subscribe('jobs/1', { delivery: 1 }, () => new Promise(end => finish.push(end)));
+    await subscribe('jobs/1', { delivery: 1 },
+        (_, { missed }) => missed || new Promise(end => finish.push(end)));
     mesh.say(job(1));
     await reconnect({ epoch: 1 });
     assert.equal((await mesh.done('SUBSCRIBE')).fields.replay, undefined);

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { writeGroups } from '../../web/client/codec.js';
-import { selectorPattern } from '../../web/client/subscriptions.js';
+import { selectorPattern } from '../../web/client/paths.js';
 import { fromWire } from '../../web/client/values.js';
 import { typed, WeftError } from '../../web/client/weft.js';
 import { FakeMesh, text, turn, until } from './_fake_node.mjs';

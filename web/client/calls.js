@@ -12,6 +12,7 @@ export const GRACE_MS = 2000; // a node reports a timeout itself, unless its con
 const ENDS = new Set(['UNREGISTER', 'UNSUBSCRIBE', 'UNLISTEN']);
 
 /**
+ * @typedef {import('./codec.js').Body} Body
  * @typedef {import('./codec.js').Incoming} Incoming
  * @typedef {import('./outbox.js').Held} Held
  * @typedef {{ fields: import('./codec.js').Fields, body: Uint8Array, kind?: string | number }}
@@ -21,7 +22,8 @@ const ENDS = new Set(['UNREGISTER', 'UNSUBSCRIBE', 'UNLISTEN']);
  *             connection: Connection, dueAt: number, isRepeatable: boolean, isChange: boolean,
  *             isRequest: boolean, ended?: Promise<Answer>, part?: (message: Incoming) => void,
  *             done?: (answer: Answer) => void, isResent: boolean, isEnd: boolean,
- *             subject?: string, wasCutOff?: boolean, stream?: Stream }} Call
+ *             subject?: string, wasCutOff?: boolean, stream?: Stream,
+ *             timer?: ReturnType<typeof setTimeout> }} Call
  *     wasCutOff: an earlier node may have executed it
  * @typedef {import('./stream.receiver.js').Sink} Sink
  * @typedef {{ sink: Sink, gapMs: number, endsAt: number,
@@ -88,8 +90,18 @@ export class Calls {
      *  isRepeatable: may be carried out twice, so another node is asked if the first one is lost.
      *  isResent: the caller encodes it again for another node, even if it was never written.
      *  @param {import('./codec.js').Kind} kind @param {import('./codec.js').Fields} fields
-     *  @param {Uint8Array} [body] @param {CallOptions} [options] @returns {Promise<Answer>} */
-    async call(kind, fields, body, options = {}) {
+     *  @param {Body} [body] @param {CallOptions} [options] @returns {Promise<Answer>} */
+    call(kind, fields, body, options = {}) {
+        try { // an async function would cost every call two more promises
+            return this.#begin(kind, fields, body, options);
+        } catch (error) {
+            return Promise.reject(error);
+        }
+    }
+
+    /** @param {import('./codec.js').Kind} kind @param {import('./codec.js').Fields} fields
+     *  @param {Body | undefined} body @param {CallOptions} options @returns {Promise<Answer>} */
+    #begin(kind, fields, body, options) {
         const { isRepeatable = false, isResent = false, part, signal, begun, done, sink } = options;
         const isChange = kind === 'SET' || kind === 'REMOVE' || kind === 'EMIT'
             || (kind === 'COMMAND' && !!fields.session);
@@ -98,28 +110,27 @@ export class Calls {
         // A node times out a request that it has received. For all else only this client can.
         const isExact = isRequest ? !this.#isOpen() : options.timeout !== undefined;
         checkSignal(signal);
-        while (isChange && this.#changes) await this.#changes;
+        if (isChange && this.#changes)
+            return this.#changes.then(() => this.#begin(kind, fields, body, options));
         if (signal?.aborted) throw cancelled(signal, false);
         const number = ++this.#last, connection = options.connection ?? this.#here();
-        const held = this.#say({ kind, fields, body, correlation: number, flags: WANTS_ANSWER },
+        const held = this.#say({ kind, flags: WANTS_ANSWER, correlation: number, fields, body },
             connection);
+        const subject = subjectOf(kind, fields);
+        held.isRepeatable = isRepeatable || subject !== undefined;
         begun?.(number);
         const now = Date.now(), totalMs = sink?.totalMs || Infinity;
-        const dueAt = now + Math.min(timeout, totalMs) + GRACE_MS;
         this.#timer ??= setInterval(() => this.#endLate(), 1000);
         /** @type {Promise<Answer>} */
         const ended = new Promise((resolve, reject) => this.#calls.set(number, {
-            resolve, reject, held, connection, dueAt, isRepeatable, isChange, isRequest, part, done,
-            isResent, isEnd: ENDS.has(kind), subject: subjectOf(kind, fields),
+            resolve, reject, held, connection, isRepeatable, isChange, isRequest, part, done,
+            isResent, isEnd: !isRequest && ENDS.has(kind), subject,
+            dueAt: now + Math.min(timeout, totalMs) + GRACE_MS, ended: undefined,
+            timer: isExact ? after(() => this.#expireUnanswered(number), timeout) : undefined,
             stream: sink && { sink, gapMs: timeout, endsAt: now + totalMs },
         }));
-        /** @type {Call} */ (this.#calls.get(number)).ended = ended;
-        const timer = isExact ? after(() => this.#expireUnanswered(number), timeout) : undefined;
-        try {
-            return await (signal ? this.#heed(signal, number, ended) : ended);
-        } finally {
-            clearTimeout(timer);
-        }
+        if (isChange) /** @type {Call} */ (this.#calls.get(number)).ended = ended;
+        return signal ? this.#heed(signal, number, ended) : ended;
     }
 
     /** Sends a message that has no answer. If a node refuses it, the ERROR finds no call.
@@ -222,6 +233,7 @@ export class Calls {
 
     /** The session is over. @param {WeftError} error */
     endAll({ code, message, reason }) {
+        clearInterval(this.#timer);
         for (const number of [...this.#calls.keys()]) {
             const call = /** @type {Call} */ (this.#take(number));
             call.reject(new WeftError(code, message,
@@ -230,6 +242,10 @@ export class Calls {
     }
 
     #endLate() {
+        if (this.#calls.size === 0) { // not earlier, or each lone call would start a timer
+            clearInterval(this.#timer);
+            this.#timer = undefined;
+        }
         const now = Date.now();
         for (const [number, call] of this.#calls) {
             const { stream } = call;
@@ -279,10 +295,7 @@ export class Calls {
         const call = this.#calls.get(number);
         this.#calls.delete(number);
         if (hasPieces(call)) this.#streams--;
-        if (this.#calls.size === 0) {
-            clearInterval(this.#timer);
-            this.#timer = undefined;
-        }
+        if (call?.timer) clearTimeout(call.timer);
         return call;
     }
 }

@@ -44,13 +44,14 @@ const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSIO
 /**
  * What the subjects use of their client.
  * @typedef {import('./weft.js').CallOptions} CallOptions
+ * @typedef {import('./codec.js').Body} Body
  * @typedef {import('./codec.js').Fields} Fields
  * @typedef {import('./codec.js').Kind} Kind
  * @typedef {import('./calls.js').Answer} WireAnswer
  * @typedef {import('./codec.js').Incoming} Incoming
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {object} Wire
- * @property {(kind: Kind, fields: Fields, body?: Uint8Array, options?: CallOptions) =>
+ * @property {(kind: Kind, fields: Fields, body?: Body, options?: CallOptions) =>
  *     Promise<WireAnswer>} call
  * @property {(kind: Kind, fields: Fields, options?: import('./calls.js').CallOptions
  *     & { body?: Uint8Array }) => Promise<WireAnswer>} stand asks for something that stands until
@@ -205,7 +206,7 @@ export class Client {
             reserve: () => this.#session.reserve(),
             expect: () => {
                 this.#waitingStreams++;
-                if (this.state === 'open') this.#session.here.grantIfDue();
+                this.#session.grantIfDue();
                 return () => void this.#waitingStreams--;
             },
             ended: (what, path, error) => this.#emit('ended', { what, path, error }),
@@ -504,7 +505,7 @@ export class Client {
             }
     }
 
-    /** @param {Kind} kind @param {Fields} fields @param {Uint8Array} [body]
+    /** @param {Kind} kind @param {Fields} fields @param {Body} [body]
      *  @param {CallOptions} [options] */
     #call(kind, fields, body, { timeout, signal } = {}) {
         const isAcknowledged = kind === 'EMIT' && fields.delivery > 0;
@@ -626,10 +627,8 @@ export class Client {
         case 'PART':
             return this.#calls.part(message);
         case 'RESPONSES':
-            return readPack(message).forEach((body, at) => {
-                const { correlation, fields } = message;
-                this.#calls.answer(Number(correlation) + at, { fields, body });
-            });
+            return readPack(message).forEach((body, at) => this.#calls.answer(
+                Number(message.correlation) + at, { fields: message.fields, body }));
         default:
             return this.#answer(message, connection);
         }

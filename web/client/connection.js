@@ -1,4 +1,5 @@
 // connection.js - what a session has for each connection. It has two while it moves.
+import { encodeMessage } from './codec.js';
 import { Credit } from './credit.js';
 import { Outbox } from './outbox.js';
 
@@ -14,18 +15,20 @@ export class Connection {
         this.credit = new Credit(isWaiting, window);
     }
 
-    /** Writes what waits, and gives credit. */
+    /** Writes what waits, followed by credit if that is due. */
     flush() {
-        for (const frame of this.outbox.takeFrames()) this.link?.write(frame);
-        this.grantIfDue();
+        const grant = this.credit.isDue() ? encodeMessage(this.#grant()) : undefined;
+        for (const frame of this.outbox.takeFrames(grant)) this.link?.write(frame);
     }
 
-    grantIfDue() {
-        if (this.credit.isDue()) this.grant();
-    }
-
+    /** Gives credit ahead of what waits. */
     grant() {
-        this.link?.say({ kind: 'GRANT', fields: this.credit.grant() });
+        this.link?.say(this.#grant());
+    }
+
+    /** @returns {import('./codec.js').Outgoing} */
+    #grant() {
+        return { kind: 'GRANT', fields: this.credit.grant() };
     }
 
     /** Nobody waits for the answers any more. */

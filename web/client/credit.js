@@ -58,6 +58,11 @@ export class Credit {
             || this.#bytes >= DUE_BYTES;
     }
 
+    /** Returns whether the node could run out of credit before a long frame is processed. */
+    isUrgent() {
+        return this.received + this.#room() - this.#granted >= this.#window / 2;
+    }
+
     /** Returns the fields of the GRANT that must leave now. */
     grant() {
         const room = this.#room();

@@ -4,7 +4,7 @@
 // not an error. The node cannot notice the mistake, because emitted messages reach only nodes with
 // a subscriber. So the client tries the other ways itself, which costs calls and traffic.
 import { hint } from './hints.js';
-import { selectorPattern } from './subscriptions.js';
+import { selectorPattern } from './paths.js';
 import { trimmed } from './updates.js';
 
 /** @typedef {import('./client.js').Wire} Wire @typedef {import('./topics.js').Topics} Topics */

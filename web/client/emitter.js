@@ -10,7 +10,7 @@ import { headerPairs, HEADERS_BYTES_MAX, writeHeaders } from './headers.js';
 import { hint } from './hints.js';
 import { CALL_OPTIONS, checkOptions } from './options.js';
 import { trimmed } from './updates.js';
-import { toWire } from './values.js';
+import { toBody } from './values.js';
 
 export const EMIT_OPTIONS = ['headers', 'delivery', 'retain', 'ttl', 'withSender'];
 const OPTIONS = [...EMIT_OPTIONS, ...CALL_OPTIONS];
@@ -35,7 +35,7 @@ export function readDelivery(given = 0) {
 
 /** Returns the fields and body of an EMIT or a will. It checks what the node would, because level 0
  *  gets no answer. @param {string} given the path @param {any} value @param {EmitOptions} options
- *  @returns {{ fields: Fields, body: Uint8Array }} */
+ *  @returns {{ fields: Fields, body: import('./codec.js').Body }} */
 export function writeEmit(given, value, { headers, delivery, retain, ttl, withSender }) {
     const path = trimmed(given), clears = !!retain && value === undefined;
     if (NOT_A_PATH.test(path))
@@ -44,7 +44,7 @@ export function writeEmit(given, value, { headers, delivery, retain, ttl, withSe
     const ms = ttl === Infinity ? 0 : Math.ceil(milliseconds(ttl ?? 0, 'ttl'));
     if (ms !== 0 && (ms < TTL_MS_MIN || ms > TTL_MS_MAX))
         throw mistake(`ttl is ${ttl}, and can be 1 s to 10 years`);
-    const { type, body } = clears ? { type: BINARY, body: EMPTY } : toWire(value);
+    const { type, body } = clears ? { type: BINARY, body: EMPTY } : toBody(value);
     const fields = {
         path, type, delivery: readDelivery(delivery), ttl_ms: ms, retain: !!retain, clears,
         with_sender: !!withSender,
@@ -63,7 +63,7 @@ export class Emitter {
     // A durable session may still hold the keys of an earlier process.
     #key = Math.floor(Math.random() * 2 ** 52);
     #burstBytes = 0;
-    /** The answers to the last two bursts. @type {Promise<unknown> | undefined} */ #last;
+    /** The pending answers to the last two bursts. @type {Promise<unknown> | undefined} */ #last;
     /** @type {Promise<unknown> | undefined} */ #beforeLast;
     #wire;
     #session;
@@ -82,7 +82,7 @@ export class Emitter {
         if (signal?.aborted) throw cancelled(signal, false);
         if (fields.delivery === 0 && !fields.retain) {
             this.#queue(fields, body);
-            await this.#beforeLast;
+            if (this.#beforeLast) await this.#beforeLast;
             return { dropped: 0 };
         }
         const key = fields.delivery === 2 ? ++this.#key : 0;
@@ -94,14 +94,17 @@ export class Emitter {
         }
     }
 
-    /** @param {Fields} fields @param {Uint8Array} body */
+    /** @param {Fields} fields @param {import('./codec.js').Body} body */
     #queue(fields, body) {
-        const bytes = MESSAGE_BYTES + body.length + (fields.headers?.length ?? 0);
-        this.#session.say({ kind: 'EMIT', fields, body }).isPortable = true;
-        this.#burstBytes += bytes;
+        const held = this.#session.say({ kind: 'EMIT', fields, body });
+        held.isPortable = true;
+        this.#burstBytes += Math.max(held.size, MESSAGE_BYTES);
         if (this.#burstBytes < BURST_BYTES) return;
         this.#burstBytes = 0;
         this.#beforeLast = this.#last;
-        this.#last = this.#wire.roundTrip().catch(() => {}); // after a timeout, the outbox fills
+        const settle = () => { // after a timeout too; the outbox then fills
+            if (this.#beforeLast === last) this.#beforeLast = undefined;
+        };
+        const last = this.#last = this.#wire.roundTrip().then(settle, settle);
     }
 }

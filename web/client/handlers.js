@@ -13,7 +13,7 @@ import { readConcurrency } from './slots.js';
 import { restore, sleep, stand } from './standing.js';
 import { StreamSender } from './stream.sender.js';
 import { trimmed } from './updates.js';
-import { fromWire, isStream, toWire, typeName } from './values.js';
+import { fromWire, isStream, toBody, typeName } from './values.js';
 
 const PATH_HANDLER = 1, DIRECT_HANDLER = 4;
 const OK = 0, HANDLER_ERROR = 2, MOVED = 96;
@@ -215,7 +215,7 @@ class RequestTask {
     /** @param {any} result */
     respond(result) {
         try {
-            const { type, body } = this.#sender ? NO_VALUE : toWire(result);
+            const { type, body } = this.#sender ? NO_VALUE : toBody(result);
             this.#reply({ outcome: OK, type, headers: Request.writeHeaders(this.request) }, body);
         } catch (error) { // the response is too large, for example
             this.fail(error);
@@ -250,7 +250,8 @@ class RequestTask {
             { kind: 'RESPONSE', correlation: this.correlation, fields: { outcome: MOVED } });
     }
 
-    /** @param {import('./codec.js').Fields} fields @param {Uint8Array} [body] */
+    /** @param {import('./codec.js').Fields} fields
+     *  @param {import('./codec.js').Body} [body] */
     #reply(fields, body) {
         const sender = this.#sender;
         if (sender && (sender.offset > 0 || fields.outcome === OK))

@@ -24,9 +24,9 @@ import { mistake } from './errors.js';
 import { Feed } from './feed.js';
 import { hint } from './hints.js';
 import { Overlap } from './overlap.js';
+import { PathTree } from './paths.js';
 import { Places } from './places.js';
 import { disposable, restore, sleep, STANDING_MS } from './standing.js';
-import { selectorPattern } from './subscriptions.js';
 import { emittedUpdateOf, NOT_TAKEN, trimmed, updateOf } from './updates.js';
 
 const REPLAYS = ['always', 'if_new', 'never'], IF_NEW = 1, NEVER = 2;
@@ -41,8 +41,9 @@ const NO_ACKS = { ack() {}, nack() {} }; // for updates that are not in the inbo
  * @typedef {import('./codec.js').Incoming} Incoming
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {{ fields: Fields, body: Uint8Array, acks: Acks, pending: number,
- *             isFormer: boolean }} Delivery
- *     pending: consumers and stale entries that have not finished with it
+ *             isFormer: boolean, isKept: boolean }} Delivery
+ *     pending: consumers and stale entries that have not finished with it.
+ *     isKept: its body may be read more than once, so each callback gets a copy
  * @typedef {{ delivery: Delivery, failures: number, isRepeat?: boolean }} Job
  *     a delivery for one consumer. isRepeat: another consumer has left it unfinished
  * @typedef {{ then: import('./weft.js').Watcher, delivery: number, skipOwn: boolean,
@@ -55,7 +56,7 @@ const NO_ACKS = { ack() {}, nack() {} }; // for updates that are not in the inbo
  *     attempts: how many have begun, and have no outcome yet.
  *     feed: with `conflate`, for all updates that are not in the inbox
  * @typedef {{ key: string, selector: string, group: string, tags: (number | bigint)[],
- *             pattern: RegExp | null, consumers: Consumer[], offered: number, held: Job[],
+ *             consumers: Consumer[], offered: number, held: Job[],
  *             mayExist: boolean, isRenewing?: boolean, retained: Set<string>,
  *             unseen: Set<string>, missed: Map<string, number> }} Entry
  *     missed: the losses by path while it is stale; the empty path has an estimate.
@@ -121,8 +122,8 @@ function noteRetained({ retained, unseen }, { path, clears }) {
 export class Inbox {
     /** By group and selector. @type {Map<string, Entry>} */ #entries = new Map();
     /** @type {Map<number | bigint, Entry>} */ #byTag = new Map();
-    /** Entries with wildcards or a group; #entries finds the rest. @type {Set<Entry>} */
-    #scanned = new Set();
+    /** Entries without a group. @type {PathTree<Entry>} */ #index = new PathTree();
+    /** @type {PathTree<Entry>} */ #groups = new PathTree();
     /** Keys whose UNSUBSCRIBE is not confirmed. @type {Set<string>} */ #dropped = new Set();
     /** @type {WeakMap<Connection, Acks>} */ #acks = new WeakMap();
     #versions = new Places(); // of the last UPDATE of each path
@@ -199,15 +200,16 @@ export class Inbox {
     /** Finds or adds an entry. @param {string} selector @param {string} group */
     #entry(selector, group) {
         const key = `${group}\0${selector}`;
-        /** @type {Entry} */
-        const entry = this.#entries.get(key) ?? {
-            key, selector, group, tags: [tagOf(key)], pattern: selectorPattern(selector),
-            consumers: [], offered: 0, held: [], mayExist: false, retained: new Set(),
-            unseen: new Set(), missed: new Map(),
-        };
-        this.#entries.set(key, entry);
+        let entry = this.#entries.get(key);
+        if (!entry) {
+            entry = {
+                key, selector, group, tags: [tagOf(key)], consumers: [], offered: 0, held: [],
+                mayExist: false, retained: new Set(), unseen: new Set(), missed: new Map(),
+            };
+            this.#entries.set(key, entry);
+            (group ? this.#groups : this.#index).add(selector, entry);
+        }
         this.#byTag.set(entry.tags[0], entry);
-        if (entry.pattern || group) this.#scanned.add(entry);
         return entry;
     }
 
@@ -215,7 +217,7 @@ export class Inbox {
     #delete(entry) {
         if (this.#entries.get(entry.key) !== entry) return;
         this.#entries.delete(entry.key);
-        this.#scanned.delete(entry);
+        (entry.group ? this.#groups : this.#index).delete(entry.selector, entry);
         for (const tag of entry.tags) this.#byTag.delete(tag);
         for (const consumer of [...entry.consumers]) this.#detach(entry, consumer);
         for (const { delivery } of entry.held.splice(0)) this.#finish(delivery);
@@ -421,16 +423,10 @@ export class Inbox {
 
     // ---- receiving ----
 
-    /** @param {string} path @param {boolean} [withGroups] */
-    #matching(path, withGroups = false) {
-        const exact = this.#entries.get(`\0${path}`), found = exact ? [exact] : [];
-        for (const entry of this.#scanned) {
-            const { selector, pattern, group } = entry;
-            if (group && !withGroups) continue;
-            if (path[0] === '$' && selector[0] !== '$') continue; // a leading wildcard skips it
-            if (pattern ? pattern.test(path) : selector === path) found.push(entry);
-        }
-        return found;
+    /** @param {string} path */
+    #matching(path, index = this.#index) {
+        const found = index.matching(path); // a leading wildcard skips the paths of the system
+        return path[0] === '$' ? found.filter(({ selector }) => selector[0] === '$') : found;
     }
 
     /** Returns whether the node sends a path's UPDATEs for one of these subscriptions.
@@ -462,8 +458,7 @@ export class Inbox {
      *  @param {Incoming} message */
     missed({ fields: { path, count, term, is_unknown: isUnknown, is_selector: isSelector } }) {
         if (term || isUnknown || !count) return false;
-        // A selector finds its own entry twice, by its text and by its wildcards.
-        for (const entry of new Set(this.#matching(path, true)))
+        for (const entry of [...this.#matching(path), ...this.#matching(path, this.#groups)])
             if (!isSelector || entry.selector === path)
                 this.#reportMissed(entry, path, count, !!isSelector);
         return true;
@@ -491,7 +486,7 @@ export class Inbox {
         if (this.#onWorkEnded && fields.position && (this.#session.isDurable || fields.is_group))
             return;
         const isFormer = connection !== this.#session.here;
-        const delivery = { fields, body, acks, pending: 1, isFormer };
+        const delivery = { fields, body, acks, pending: 1, isFormer, isKept: true };
         if (this.#overlap.isHolding && !isFormer)
             this.#overlap.hold(() => this.#dispatch(delivery));
         else this.#dispatch(delivery);
@@ -504,11 +499,13 @@ export class Inbox {
             delivery.acks.start(fields, {}); // through the other node
         } else {
             const isTagged = fields.is_group || fields.is_replay;
-            for (const entry of isTagged ? [this.#byTag.get(tag)] : this.#matching(path)) {
+            const entries = isTagged ? [this.#byTag.get(tag)] : this.#matching(path);
+            delivery.isKept = entries.length > 1;
+            for (const entry of entries) {
                 if (!entry) continue;
                 if (fields.is_retained && !entry.group) noteRetained(entry, fields);
                 delivery.pending++;
-                this.#offer(entry, { delivery, failures: 0 });
+                this.#offer(entry, { delivery, failures: 0, isRepeat: false });
             }
         }
         this.#finish(delivery);
@@ -525,6 +522,7 @@ export class Inbox {
         }
         const chosen = entry.group && consumers.length > 0
             ? [consumers[entry.offered++ % consumers.length]] : consumers;
+        delivery.isKept ||= chosen.length > 1 || !!fields.position;
         for (const consumer of chosen) {
             if (fields.is_replay) {
                 if (consumer.replay === NEVER || consumer.overtaken?.has(fields.path)
@@ -551,7 +549,8 @@ export class Inbox {
         const { delivery } = job, { fields, body } = delivery;
         if (fields.position) consumer.feed?.flush(fields.path);
         if (!entry.consumers.includes(consumer)) return this.#giveBack(entry, job);
-        const update = emittedUpdateOf(fields, body, job.failures > 0 || !!job.isRepeat);
+        const update = emittedUpdateOf(fields, body, job.failures > 0 || !!job.isRepeat,
+            delivery.isKept);
         if (!fields.position) return this.#notify(consumer, update);
         delivery.acks.start(fields, update);
         const { ack, nack, leave } = this.#attempt(entry, consumer, job);

@@ -285,7 +285,7 @@ export class Jobs {
         }
         if (job.state === 'running' && !this.#wire.sessionId()) this.hasUnsent = true;
         this.#end(job, 'done');
-        void Promise.resolve().then(() => job.leaveWindow()); // after the flush of the response
+        job.leaveWindow();
     }
 
     /** Returns false if the job has ended before. @param {Job} job

@@ -1,5 +1,5 @@
 // link.js - one WebSocket to a node, from dialling to its end. Tells its end once.
-import { decodeFrame, encodeMessage, makeFrame } from './codec.js';
+import { decodeFrame, encodeMessage, ENVELOPE, join, Reader, sizeOf } from './codec.js';
 import { Heartbeat } from './heartbeat.js';
 import { streamOf } from './resolver.js';
 
@@ -14,13 +14,14 @@ const DIAL_MS = 10000, WELCOME_MS = 35000; // an authentication may take 30 s
 /**
  * @typedef {import('./codec.js').Incoming} Incoming
  * @typedef {import('./codec.js').Outgoing} Outgoing
+ * @typedef {import('./socket.js').NodeSocket} NodeSocket
  * @typedef {{ opened?: () => void, received: (message: Incoming) => void,
  *             lost: (why: string, how?: 'refused' | 'silent') => void }} LinkOwner refused: the
  *     node takes no session from this page; silent: it hangs
  */
 
 export class Link {
-    /** @type {WebSocket} */ #socket;
+    /** @type {WebSocket & Partial<Pick<NodeSocket, 'sendParts' | 'freeChunks'>>} */ #socket;
     /** Who hears of it; may change. @type {LinkOwner} */ owner;
     /** @type {ReturnType<typeof setInterval>} */ #timer;
     /** The connection is over, on the node's side, too. Resolves with whether the node has sent a
@@ -81,14 +82,16 @@ export class Link {
     /** Sends messages that belong to the connection, not to the session.
      *  @param {...Outgoing} messages */
     say(...messages) {
-        this.write(makeFrame(messages.map(encodeMessage)));
+        this.write([ENVELOPE, ...messages.map(encodeMessage)]);
     }
 
-    /** @param {Uint8Array} frame */
-    write(frame) {
-        this.#heartbeat.noteSent(frame.length);
-        if (this.#socket.readyState === 1)
-            this.#socket.send(/** @type {Uint8Array<ArrayBuffer>} */ (frame));
+    /** @param {Uint8Array[]} parts of a frame */
+    write(parts) {
+        const socket = this.#socket;
+        this.#heartbeat.noteSent(sizeOf(parts));
+        if (socket.readyState !== 1) return;
+        if (socket.sendParts) socket.sendParts(parts);
+        else socket.send(join(parts));
     }
 
     /** Ends the connection without a word to its owner. */
@@ -119,18 +122,19 @@ export class Link {
         this.owner.lost(why, how);
     }
 
-    /** @param {ArrayBuffer} data */
+    /** @param {ArrayBuffer | Reader} data socket.js passes a Reader */
     #receive(data) {
         this.#isWelcome = true;
         this.readAt = performance.now();
         let messages;
         try {
-            messages = decodeFrame(new Uint8Array(data));
+            messages = decodeFrame(data instanceof Reader ? data : new Uint8Array(data));
         } catch (error) {
             return this.#lose(`${this.#url} sent a malformed frame: `
                 + /** @type {Error} */ (error).message);
         }
         this.#heartbeat.noteReceived(messages);
+        this.#socket.freeChunks?.(messages);
         for (const message of messages) {
             if (this.#isOver) return;
             const { kind, correlation } = message;

@@ -1,5 +1,5 @@
 // named.js - the options of connect() for a named session, as fields of HELLO.
-import { writeGroups } from './codec.js';
+import { copyOf, writeGroups } from './codec.js';
 import { milliseconds } from './durations.js';
 import { EMIT_OPTIONS, writeEmit } from './emitter.js';
 import { mistake } from './errors.js';
@@ -25,7 +25,7 @@ export function namedFields({ name, fresh, expiry, will }) {
     checkOptions('will', will, ['path', 'value', 'delay', ...EMIT_OPTIONS]);
     const { fields, body } = writeEmit(will.path, will.value, will);
     return {
-        ...named, will: writeGroups([fields], 'emit'), will_value: body.slice(),
+        ...named, will: writeGroups([fields], 'emit'), will_value: copyOf(body),
         will_delay_s: seconds(will.delay, 'delay'),
     };
 }

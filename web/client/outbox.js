@@ -1,32 +1,41 @@
 // outbox.js - messages that the node has not acknowledged yet, in order. After a lost connection
 // they are written again, so that each arrives once.
-import { makeFrame } from './codec.js';
+import { ENVELOPE, Writer } from './codec.js';
 import { WeftError } from './errors.js';
+import { recycle } from './pool.js';
 
 const FRAME_BYTES = 256 * 1024, MESSAGE_BYTES_MAX = 1024 * 1024, BYTES_MAX = 16 * 1024 * 1024;
 
-/** @typedef {{ bytes: Uint8Array, wasWritten: boolean, isPortable?: boolean,
- *              counted: number }} Held
+/** @typedef {{ encoded: import('./codec.js').Encoded, size: number, wasWritten: boolean,
+ *              isPortable: boolean, isRepeatable: boolean, counted: number }} Held
  *      counted: its bytes if they count against the limit, else 0
- *      isPortable: it is not a call, but the next node gets it if no node has */
+ *      isPortable: it is not a call, but the next node gets it if no node has
+ *      isRepeatable: its call may send it to the next node, even after an acknowledgement */
 
 export class Outbox {
     /** @type {Held[]} */ #held = [];
     #before = 0; // messages that were acknowledged
     #written = 0; // how many of #held went over this connection
     #bytes = 0;
+    #writer = new Writer();
     messageBytesMax = MESSAGE_BYTES_MAX;
     isResumable = true; // false: written messages do not count against the limit ..
     isAcknowledged = false; // .. and are only kept if WELCOME has `acknowledges`
 
-    /** @param {Uint8Array} bytes one message @param {boolean} [isLimited] @returns {Held} */
-    add(bytes, isLimited = true) {
-        if (bytes.length > this.messageBytesMax)
-            throw new WeftError('LIMIT_REACHED', `a message of ${bytes.length} bytes; the node `
+    /** @param {import('./codec.js').Outgoing} message @param {boolean} isLimited
+     *  @returns {Held} */
+    add(message, isLimited) {
+        const encoded = this.#writer.message(message);
+        const size = encoded.to - encoded.from + encoded.tail.length;
+        if (size > this.messageBytesMax)
+            throw new WeftError('LIMIT_REACHED', `a message of ${size} bytes; the node `
                 + `takes ${this.messageBytesMax}`);
-        if (isLimited && this.#bytes + bytes.length > BYTES_MAX)
+        if (isLimited && this.#bytes + size > BYTES_MAX)
             throw new WeftError('OVERLOADED', `${this.#bytes} bytes wait to be sent`);
-        return this.addHeld({ bytes, wasWritten: false, counted: isLimited ? bytes.length : 0 });
+        return this.addHeld({
+            encoded, size, wasWritten: false, isPortable: false, isRepeatable: false,
+            counted: isLimited ? size : 0,
+        });
     }
 
     /** Adds a message that another node did not answer. @param {Held} held */
@@ -46,34 +55,53 @@ export class Outbox {
         return true;
     }
 
-    /** Takes what was not written yet, as frames. */
-    takeFrames() {
+    /** Takes what was not written yet, as frames, each of which is a list of its parts.
+     *  @param {Uint8Array} [last] a message that follows the others, and is not held */
+    takeFrames(last) {
         const frames = [];
+        let size = Infinity;
         while (this.#written < this.#held.length) {
-            const messages = [];
-            let bytes = 0;
-            do {
-                const held = this.#held[this.#written++];
-                held.wasWritten = true;
-                if (!this.isResumable) {
-                    this.#bytes -= held.counted;
-                    held.counted = 0;
-                }
-                messages.push(held.bytes);
-                bytes += held.bytes.length;
-            } while (bytes < FRAME_BYTES && this.#written < this.#held.length
-                && bytes + this.#held[this.#written].bytes.length < 2 * FRAME_BYTES);
-            frames.push(makeFrame(messages));
+            const parts = [ENVELOPE];
+            size = this.#fill(parts);
+            frames.push(parts);
         }
+        if (last && size < FRAME_BYTES) frames[frames.length - 1].push(last);
+        else if (last) frames.push([ENVELOPE, last]);
         if (!this.isResumable && !this.isAcknowledged)
             this.acknowledge(this.#before + this.#written);
         return frames;
     }
 
+    /** Adds the next messages to a frame, and returns their size. Neighbors in a slab are one part.
+     *  @param {Uint8Array[]} parts */
+    #fill(parts) {
+        for (let size = 0, from = -1; ;) {
+            const held = this.#held[this.#written++], { bytes, to, tail } = held.encoded;
+            held.wasWritten = true;
+            if (!this.isResumable) {
+                this.#bytes -= held.counted;
+                held.counted = 0;
+            }
+            size += held.size;
+            if (from < 0) from = held.encoded.from;
+            const next = this.#held.at(this.#written);
+            const isLast = !next || size >= FRAME_BYTES || size + next.size >= 2 * FRAME_BYTES;
+            if (!isLast && tail.length === 0 && next.encoded.bytes === bytes
+                && next.encoded.from === to) continue;
+            parts.push(bytes.subarray(from, to));
+            if (tail.length > 0) parts.push(tail);
+            if (isLast) return size;
+            from = -1;
+        }
+    }
+
     /** The node has so many messages of this session. @param {number} received */
     acknowledge(received) {
         const gone = this.#held.splice(0, Math.max(0, received - this.#before));
-        for (const { counted } of gone) this.#bytes -= counted;
+        for (const { counted, isRepeatable, encoded: { tail } } of gone) {
+            this.#bytes -= counted;
+            if (tail.length > 0 && !isRepeatable) recycle(tail.buffer);
+        }
         this.#before += gone.length;
         this.#written = Math.max(0, this.#written - gone.length);
     }

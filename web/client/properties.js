@@ -4,6 +4,7 @@ import { mistake } from './errors.js';
 
 /** @param {Uint8Array} [bytes] @returns {Record<string, string>} */
 export function readProperties(bytes) {
+    if (!bytes) return {};
     return Object.fromEntries(readGroups(bytes, 'property').filter(row => !row.is_absent)
         .map(row => [row.key, row.value ?? '']));
 }

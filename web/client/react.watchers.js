@@ -1,7 +1,7 @@
 // react.watchers.js - turns subscriptions into the successive values of a hook, without React.
 import { pause } from './durations.js';
 import { mistake, WeftError } from './errors.js';
-import { selectorPattern } from './subscriptions.js';
+import { selectorPattern } from './paths.js';
 import { trimmed } from './updates.js';
 
 // Polling covers other failures than denials, and nodes that do not announce new permissions.

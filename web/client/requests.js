@@ -12,7 +12,7 @@ import { around } from './hooks.js';
 import { parentOf } from './nested.js';
 import { CALL_OPTIONS, warnOptions } from './options.js';
 import { ResponseStream } from './stream.receiver.js';
-import { fromWire, toWire } from './values.js';
+import { fromWire, toBody } from './values.js';
 
 const REQUEST_MS = 10000;
 // Between two attempts of a request that waits for a handler.
@@ -199,7 +199,7 @@ export class Requests {
         checkAffinity(affinity, request);
         let timeout = milliseconds(options.timeout ?? REQUEST_MS, 'timeout');
         if (parent) timeout = parent.limit(timeout || REQUEST_MS);
-        const wire = toWire(request.value);
+        const wire = toBody(request.value);
         const fields = {
             path, type: wire.type, timeout_ms: Math.ceil(timeout), is_idempotent: idempotent,
             affinity, headers: headers && writeRequestHeaders(headers), to, filter,

@@ -1,7 +1,10 @@
 // resolver.js - under Node.js, looks up the addresses of a name and connects to a chosen one. A
 // WebSocket by itself takes the first address that accepts TCP, even if that node drains. The Host
 // header and the certificate check still use the name. Browsers offer no such choice.
+// It replaces Node's own WebSocket with that of socket.js, which is faster. Bundlers for browsers
+// take resolver.browser.js instead.
 // It also finds a WebSocket's TCP connection, because Node's own class cannot abort it.
+import { NodeSocket } from './socket.js';
 
 const PROTOCOL = 'weft.1';
 const platform = /** @type {any} */ (globalThis);
@@ -70,6 +73,16 @@ export function openSocket(Socket, url, address) {
             void setTimeout(() => done(null, all ? [{ address, family }] : address, family));
         return new Class(url, PROTOCOL, { lookup });
     }
+    // With HTTP/2, which undici 8 (Node 26) offers, a WebSocket is a stream on a pooled
+    // connection, so a redial would reuse the connection that has just fallen silent.
+    const aim = (/** @type {any} */ request) =>
+        ({ ...address ? redirect(request, address) : request, allowH2: false });
+    const dispatcher = dispatchers().at(-1);
+    // Only undici's class answers a proxy's challenge with the user and password of the URL.
+    if (Socket === platform.WebSocket && isUndici(Socket) && dispatcher.upgrade
+        && !new URL(url).username)
+        return /** @type {any} */ (
+            new NodeSocket(url, PROTOCOL, request => dispatcher.upgrade(aim(request))));
     /** @type {(request: any, handler: any) => boolean} */
     const dispatch = (request, handler) => {
         for (const name of ['onUpgrade', 'onRequestUpgrade']) {
@@ -80,12 +93,9 @@ export function openSocket(Socket, url, address) {
                 return upgrade.apply(handler, values);
             };
         }
-        // With HTTP/2, which undici 8 (Node 26) offers, a WebSocket is a stream on a pooled
-        // connection, so a redial would reuse the connection that has just fallen silent.
-        const own = { ...address ? redirect(request, address) : request, allowH2: false };
-        return dispatchers().at(handler.onConnect ? 0 : -1).dispatch(own, handler);
+        return dispatchers().at(handler.onConnect ? 0 : -1).dispatch(aim(request), handler);
     };
-    const { webSocketOptions } = dispatchers().at(-1);
+    const { webSocketOptions } = dispatcher;
     const socket = new Class(url,
         { protocols: [PROTOCOL], dispatcher: { dispatch, webSocketOptions } });
     return socket;

@@ -15,6 +15,7 @@
 // (R7) A refusal by the rate limit is retried, and its delay applies to all waiting writes. The
 //      backlog of a lost connection leaves as one burst, however slowly the program wrote it.
 import { cancelled, checkSignal, GRACE_MS, TIMEOUT_MS } from './calls.js';
+import { copyOf } from './codec.js';
 import { after, milliseconds, pause } from './durations.js';
 import { FINAL, WeftError } from './errors.js';
 
@@ -27,6 +28,7 @@ const RECEIPT_MS = 600000; // nodes deduplicate for this long, so a later retry 
 const WAITING_BYTES_MAX = 16 * 1024 * 1024, FIELDS_BYTES = 128; // like the outbox
 
 /**
+ * @typedef {import('./codec.js').Body} Body
  * @typedef {import('./calls.js').Answer} Answer
  * @typedef {import('./codec.js').Fields} Fields
  * @typedef {{ last?: Write, inFlight: number, waiting: number, pauseMs: number, dueAt: number }}
@@ -107,7 +109,7 @@ export class Retries {
     }
 
     /** Sends a write or a removal, and returns its answer. The timeout covers all attempts.
-     *  @param {Write['kind']} kind @param {Fields} fields @param {Uint8Array | undefined} body
+     *  @param {Write['kind']} kind @param {Fields} fields @param {Body | undefined} body
      *  @param {import('./weft.js').CallOptions} options @returns {Promise<Answer>} */
     call(kind, fields, body, options) {
         return new Promise((resolve, reject) => {
@@ -124,7 +126,7 @@ export class Retries {
             const write = {
                 seq: ++this.#last, kind, fields, lane, previous: lane.last, timeout, madeAt,
                 deadline: madeAt + timeout + (isExact ? 0 : GRACE_MS), signal, resolve, reject,
-                body: new Uint8Array(body ?? []), // the program may reuse its buffer
+                body: copyOf(body ?? ''), // the program may reuse its buffer
             };
             if (lane.last) lane.last.next = write;
             lane.last = write;

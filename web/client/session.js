@@ -19,6 +19,7 @@ import { Connection } from './connection.js';
 import { INBOX_WINDOW, readWindow } from './credit.js';
 import { milliseconds, waitWhile } from './durations.js';
 import { errorName, mistake, ProgramError, WeftError } from './errors.js';
+import { Flusher } from './flusher.js';
 import { IdlePolicy, isService } from './heartbeat.js';
 import { hint } from './hints.js';
 import { namedFields } from './named.js';
@@ -105,7 +106,7 @@ export class Session {
     #addresses;
     #denials = 0; // since the session was last open
     #epoch = 0;
-    #isFlushing = false;
+    #flusher = new Flusher(() => this.#flush());
     #reconnectMs;
     #named;
     #window;
@@ -143,28 +144,30 @@ export class Session {
         return this.#former;
     }
 
-    /** Sends a message now, or once the session is open again. All that is said in one turn of the
-     *  event loop leaves in one frame. @param {Outgoing} message
+    /** Sends a message in this turn of the event loop, or once the session is open again.
+     *  @param {Outgoing} message
      *  @param {Connection} [connection] without effect if that one has ended */
     say(message, connection = this.here) {
         if (this.state === 'closed')
             throw new WeftError('SESSION_CLOSED', 'the session is closed', { mayHaveRun: false });
-        const held = connection.outbox.add(encodeMessage(message), LIMITED.has(message.kind));
-        if (!this.#isFlushing && (this.#state === 'open' || connection === this.#former)) {
-            this.#isFlushing = true;
-            queueMicrotask(() => this.#flush());
-        }
+        const isCall = LIMITED.has(message.kind), held = connection.outbox.add(message, isCall);
+        if (this.#state === 'open' || connection === this.#former) this.#flusher.schedule(isCall);
         return held;
+    }
+
+    /** Gives credit with this turn's last frame, if it is due. @param {Connection} [connection] */
+    grantIfDue(connection = this.here) {
+        if (connection.credit.isDue()) this.#flusher.scheduleLate();
     }
 
     /** Counts a message against the window until the returned function is called.
      *  @param {() => void} [released] */
     reserve(released) {
-        const { here } = this, { credit } = here;
-        credit.begin();
+        const { here } = this;
+        here.credit.begin();
         return () => {
-            credit.end();
-            if (this.#state === 'open') here.grantIfDue();
+            here.credit.end();
+            this.grantIfDue(here);
             released?.();
         };
     }
@@ -277,7 +280,6 @@ export class Session {
     }
 
     #flush() {
-        this.#isFlushing = false;
         if (this.#state === 'open') this.here.flush();
         this.#former?.flush();
     }
@@ -287,6 +289,7 @@ export class Session {
     /** Disconnects without GOODBYE until resume(). A named session stays connected, because it has
      *  no token to resume with, and the loss of its connection would trigger its will. */
     suspend() {
+        this.#flush();
         if (this.#named || this.#isSuspended || this.#state === 'closed') return;
         this.#isSuspended = true;
         this.#catchUp();
@@ -467,6 +470,7 @@ export class Session {
     #receive(message, connection) {
         const { kind, fields } = message, isHere = connection === this.here;
         this.backlog.hasInput = true;
+        this.#flusher.noteInput();
         if (kind === 'WELCOME') return;
         if (kind === 'GRANT') return connection.outbox.acknowledge(fields.received_seq ?? 0);
         if (kind === 'REFUSED' || kind === 'GOODBYE') {
@@ -477,7 +481,9 @@ export class Session {
         connection.credit.note(message.bytes);
         if (kind !== 'MOVE') this.#deliver(message, connection);
         else if (isHere) this.#askedToMove(fields);
-        if (this.#state === 'open' || !isHere) connection.grantIfDue();
+        if (this.#state !== 'open' && isHere) return;
+        if (connection.credit.isUrgent()) connection.flush();
+        else this.grantIfDue(connection);
     }
 
     /** Passes a message to the owner, after the requests that arrived before it.

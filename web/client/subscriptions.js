@@ -12,6 +12,7 @@ import { MERGEABLE } from './codec.js';
 import { mistake } from './errors.js';
 import { Feed } from './feed.js';
 import { isNewer, Places } from './places.js';
+import { PathMap, PathTree, selectorPattern } from './paths.js';
 import { restore, sleep, stand } from './standing.js';
 import { Texts, Whole } from './texts.js';
 import { trimmed, updateOf } from './updates.js';
@@ -29,7 +30,7 @@ const PLACES_BYTES_MAX = 256 * 1024, ALL_PLACES_BYTES_MAX = 4 * 1024 * 1024;
  * @typedef {import('./weft.js').Version} Version
  * @typedef {import('./weft.js').Watcher} Watcher
  * @typedef {import('./codec.js').Incoming} Incoming
- * @typedef {{ selector: string, pattern: RegExp | null, feed: Feed, isReady: boolean,
+ * @typedef {{ selector: string, feed: Feed, isReady: boolean,
  *             told: Map<string, Told>, places: Places, last?: number, isBehind?: boolean,
  *             late?: boolean, amendments?: boolean, held: Incoming[],
  *             endProbe?: () => void }} Subscription
@@ -40,23 +41,6 @@ const PLACES_BYTES_MAX = 256 * 1024, ALL_PLACES_BYTES_MAX = 4 * 1024 * 1024;
  *     isRemoval: the version is that of a removal, which a value of the same version supersedes.
  * @typedef {{ version: Version, round: number, type: number, body: Uint8Array | Whole }} Value
  */
-
-/** Makes an expression of a selector with wildcards; null for one that is a path.
- *  @param {string} selector */
-export function selectorPattern(selector) {
-    const parts = selector.split('/'), isDeep = parts.at(-1) === '**';
-    if (!isDeep && !parts.includes('+')) return null;
-    if (isDeep) parts.pop();
-    const segments = parts.map(part =>
-        part === '+' ? '[^/]+' : part.replace(/[.*+?^${}()|[\]\\]/g, '\\$&'));
-    if (parts.length === 0) return /^/;
-    return new RegExp(`^${segments.join('/')}${isDeep ? '(/|$)' : '$'}`);
-}
-
-/** @param {Pick<Subscription, 'selector' | 'pattern'>} subscription @param {string} path */
-function isMeant({ selector, pattern }, path) {
-    return pattern ? pattern.test(path) : selector === path;
-}
 
 /** Returns whether the message is an amendment that the subscription did not ask for. The node
  *  sends amendments to the whole session.
@@ -77,10 +61,11 @@ export class Subscriptions {
     /** What the present node has not accepted yet. @type {WeakSet<Set<Subscription>>} */
     #unrestored = new WeakSet();
     /** By selector. @type {Map<string, Set<Subscription>>} */ #subscriptions = new Map();
-    /** Those with wildcards. @type {Set<Subscription>} */ #patterns = new Set();
-    /** Those that the node still sends for. @type {Set<Subscription>} */ #leaving = new Set();
-    /** The last ones of all topics that the node sends. @type {Map<string, Value>} */
-    #values = new Map();
+    /** @type {PathTree<Subscription>} */ #index = new PathTree();
+    /** Those that the node still sends for. @type {PathTree<Subscription>} */
+    #leaving = new PathTree();
+    /** The last ones of all topics that the node sends. @type {PathMap<Value>} */
+    #values = new PathMap();
     /** Of the session's node, and of the one that it left. @type {Texts | undefined} */ #texts;
     /** @type {Texts | undefined} */ #formerTexts;
     #inbox;
@@ -96,8 +81,7 @@ export class Subscriptions {
         this.#wire = wire;
         this.#inbox = inbox;
         this.#pushed = {
-            selector: '', pattern: null, isReady: true, told: new Map(), places: new Places(),
-            held: [],
+            selector: '', isReady: true, told: new Map(), places: new Places(), held: [],
             feed: new Feed(wire, (_, update) => wire.emit('pushed', update)),
         };
     }
@@ -114,13 +98,12 @@ export class Subscriptions {
             throw mistake(`last is ${last}, and can be 0 to ${LAST_MAX}`);
         /** @type {Subscription} */
         const subscription = {
-            selector: path, pattern: selectorPattern(path), isReady: false,
-            feed: new Feed(this.#wire, then, isLoop),
+            selector: path, isReady: false, feed: new Feed(this.#wire, then, isLoop),
             told: new Map(), places: new Places(), last, late, amendments, held: [],
         };
         const sharing = this.#subscriptions.get(path) ?? new Set();
         this.#subscriptions.set(path, sharing.add(subscription));
-        if (subscription.pattern) this.#patterns.add(subscription);
+        this.#index.add(path, subscription);
         subscription.endProbe = this.#wire.probe(path);
         return stand(this.#wire, {
             begin: async attempt => {
@@ -132,8 +115,8 @@ export class Subscriptions {
             forget: () => this.#drop(subscription, true) && !this.#subscriptions.has(path),
             end: async () => {
                 // The values of a controller's subscription can follow DONE in the same frame.
-                const done = () => this.#leaving.delete(subscription);
-                this.#leaving.add(subscription);
+                const done = () => this.#leaving.delete(path, subscription);
+                this.#leaving.add(path, subscription);
                 await this.#wire.end('UNSUBSCRIBE', { selector: path, keeps_pushed: true }, done)
                     .finally(done);
             },
@@ -157,10 +140,7 @@ export class Subscriptions {
     /** Tells a new subscription what the others know. The node does not send that again.
      *  @param {Subscription} subscription */
     #tellPresent(subscription) {
-        const { selector, pattern } = subscription;
-        const paths = pattern ? [...this.#values.keys()].filter(path => pattern.test(path))
-            : [selector];
-        for (const path of paths) {
+        for (const path of this.#values.select(subscription.selector)) {
             const value = this.#values.get(path);
             if (!value || subscription.told.has(path)) continue;
             const { version, round, type, body } = value;
@@ -194,7 +174,7 @@ export class Subscriptions {
     #drop(subscription, isOwnWish) {
         subscription.feed.end(isOwnWish);
         const sharing = this.#subscriptions.get(subscription.selector);
-        this.#patterns.delete(subscription);
+        this.#index.delete(subscription.selector, subscription);
         subscription.endProbe?.();
         const isThere = sharing?.delete(subscription) ?? false;
         if (sharing?.size === 0) this.#subscriptions.delete(subscription.selector);
@@ -266,16 +246,13 @@ export class Subscriptions {
 
     /** @param {string} path */
     #matching(path) {
-        const matching = [...this.#subscriptions.get(path) ?? []];
-        for (const subscription of this.#patterns)
-            if (subscription.pattern?.test(path)) matching.push(subscription);
+        const matching = this.#index.matching(path);
         return matching.length > 0 || !this.#isPushed(path) ? matching : [this.#pushed];
     }
 
     /** @param {string} path of a topic that no subscription means */
     #isPushed(path) {
-        return !this.#inbox.matches(path)
-            && ![...this.#leaving].some(subscription => isMeant(subscription, path));
+        return !this.#inbox.matches(path) && this.#leaving.matching(path).length === 0;
     }
 
     /** @param {Incoming} message @param {boolean} [isFormer] */
@@ -398,7 +375,7 @@ export class Subscriptions {
             const pattern = selectorPattern(selector), { told, feed } = this.#pushed;
             feed.end(false);
             for (const known of told.keys()) {
-                if (!isMeant({ selector, pattern }, known)) continue;
+                if (!(pattern?.test(known) ?? selector === known)) continue;
                 told.delete(known);
                 if (this.#matching(known).includes(this.#pushed)) this.#values.delete(known);
             }

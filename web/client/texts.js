@@ -1,11 +1,11 @@
 // texts.js - keeps the values that one node sends only differences of: pieces extend a value that
 // grows, and deltas change a large one. The stored bytes, the base, never reach the program.
-import { readGroups } from './codec.js';
+import { readGroups, unshared } from './codec.js';
 import { applyDelta } from './delta.js';
 import { isNewer } from './places.js';
 import { fromWire } from './values.js';
 
-const STRING = 2, BINARY = 3;
+const STRING = 2;
 const BASE_BYTES_MIN = 4096, BASES_BYTES_MAX = 32 * 1024 * 1024;
 const FETCH_PAUSE_MS = 500, TRANSIENT = new Set(['TIMEOUT', 'LIMIT_REACHED', 'OVERLOADED']);
 // A mark of the byte order within a text is a character like any other.
@@ -32,7 +32,7 @@ export class Whole {
     /** Returns the value for the program, which may modify it. */
     read() {
         if (this.type === STRING) return (this.text ??= fromWire(STRING, this.bytes));
-        return fromWire(this.type, this.type === BINARY ? this.bytes.slice() : this.bytes);
+        return fromWire(this.type, this.bytes, true);
     }
 
     /** Returns the value with a piece behind its first bytes. It shares its memory with this one,
@@ -84,7 +84,7 @@ export class Texts {
         }
         const isBase = this.#takesDeltas && body.length >= BASE_BYTES_MIN;
         if (grows || (isBase && this.#owner.isWanted(path)))
-            return this.#store(fields, new Whole(type, body.slice()), !!grows);
+            return this.#store(fields, new Whole(type, unshared(body)), !!grows);
         this.forget(path);
         return body;
     }

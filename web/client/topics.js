@@ -1,11 +1,11 @@
 // topics.js - reading, setting and removing topics.
-import { readGroups } from './codec.js';
+import { copyOf, join, readGroups } from './codec.js';
 import { explainFetch, explainHistory } from './debug.js';
 import { milliseconds } from './durations.js';
 import { mistake, WeftError } from './errors.js';
 import { CALL_OPTIONS, checkOptions, readCount, unknownOptions, warnOptions } from './options.js';
 import { updateOf } from './updates.js';
-import { convert, fromWire, toWire, typeName } from './values.js';
+import { convert, fromWire, toBody, typeName } from './values.js';
 import { versionFields, versionOf } from './versions.js';
 
 const POLICIES = ['conflate', 'always', 'off', 'unsubscribe'];
@@ -33,14 +33,6 @@ const RULE_OPTIONS = ['last', 'age', 'authors', 'selector']; // keep() takes a r
  *  @param {string} text */
 function halfAtEnd(text) {
     return /[\uD800-\uDBFF]$/.test(text) ? text.slice(-1) : '';
-}
-
-/** @param {Uint8Array} first @param {Uint8Array} second */
-function join(first, second) {
-    const joined = new Uint8Array(first.length + second.length);
-    joined.set(first);
-    joined.set(second, first.length);
-    return joined;
 }
 
 /** Returns `ttl` for the wire, where 0 means none. @param {import('./weft.js').Duration} [ttl] */
@@ -74,7 +66,7 @@ export class Topics {
             return await this.#set(path, value, options, type);
         } catch (error) {
             if (/** @type {WeftError} */ (error).code !== 'TOPIC_EXISTS_MISMATCH') throw error;
-            const sent = type ?? typeName(toWire(value).type);
+            const sent = type ?? typeName(toBody(value).type);
             const found = await this.#typeOf(path, options);
             if (found === undefined || found === sent) throw error; // another policy
             if (!isNumber)
@@ -105,15 +97,16 @@ export class Topics {
         if (Number(!!ifAbsent) + Number(!!ifVersion) + Number(ifValue !== undefined) > 1)
             throw mistake('set() takes one of ifAbsent, ifValue and ifVersion, not several');
         const read = (/** @type {any} */ given) =>
-            toWire(type ? convert(given, type, path) : given);
-        const wire = read(value), expected = ifValue === undefined ? null : read(ifValue).body;
+            toBody(type ? convert(given, type, path) : given);
+        const wire = read(value);
+        const expected = ifValue === undefined ? null : copyOf(read(ifValue).body);
         const { fields } = await this.#wire.call('SET', {
             path, type: wire.type, policy: POLICIES.indexOf(policy), mode: MODES[mode],
             constraint: ifAbsent ? IF_ABSENT : ifVersion ? IF_VERSION : expected ? IF_VALUE
             : NO_CONSTRAINT,
-            ...ifVersion, expected_bytes: expected?.length,
-            remove_with_session: options.removeWithSession, ttl_ms: ttlMs(options.ttl),
-        }, expected ? join(expected, wire.body) : wire.body, options);
+            expected_bytes: expected?.length, remove_with_session: options.removeWithSession,
+            ttl_ms: ttlMs(options.ttl), ...ifVersion,
+        }, expected ? join([expected, copyOf(wire.body)]) : wire.body, options);
         return versionOf(fields);
     }
 
@@ -131,7 +124,7 @@ export class Topics {
             if (half) this.#halves.set(path, half);
             given = half ? text.slice(0, -1) : text;
         }
-        const { type, body } = toWire(given);
+        const { type, body } = toBody(given);
         if (!['string', 'binary'].includes(typeName(type)))
             throw mistake('only a string or bytes can be appended');
         const { fields } = await this.#wire.call('SET', {
@@ -148,7 +141,7 @@ export class Topics {
         for (const name of unknownOptions(options, PUBLISH_OPTIONS))
             if (/^if[A-Z_]/.test(name)) throw mistake(`publish() takes no condition: "${name}"`);
         warnOptions('publish()', options, PUBLISH_OPTIONS);
-        const { type, body } = toWire(value), author = options?.author;
+        const { type, body } = toBody(value), author = options?.author;
         if (author !== undefined && (typeof author !== 'string' || !author))
             throw mistake('author must be a string that is not empty');
         const { fields } = await this.#wire.call('SET', { path, type, mode: PUBLISH, author }, body,
@@ -174,7 +167,7 @@ export class Topics {
      *  @param {Version | string} version of its target @param {any} value
      *  @param {AmendOptions} [options] */
     async #amend(fields, version, value, options) {
-        const target = versionFields(version ?? '', 'version'), { type, body } = toWire(value);
+        const target = versionFields(version ?? '', 'version'), { type, body } = toBody(value);
         const answer = await this.#wire.call('SET',
             { ...fields, ...target, type, mode: PUBLISH, amends: true, notify: options?.notify },
             body, options);

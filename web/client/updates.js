@@ -16,7 +16,8 @@ const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 export function trimmed(path) {
     if (typeof path !== 'string')
         throw mistake(`the path is ${String(path).slice(0, 60)}, and must be a string`);
-    return path.replace(/^\/+|\/+$/g, '');
+    return path[0] !== '/' && path[path.length - 1] !== '/' ? path
+        : path.replace(/^\/+|\/+$/g, '');
 }
 
 /** @typedef {import('./weft.js').Update} Update */
@@ -27,7 +28,8 @@ export function updateOf(fields, body) {
     const { path, type, number } = fields;
     const isErased = !!fields.is_erased;
     const update = {
-        value: isErased ? undefined : body instanceof Whole ? body.read() : fromWire(type, body),
+        value: isErased ? undefined
+        : body instanceof Whole ? body.read() : fromWire(type, body, true),
         path, version: versionOf(fields), type: isErased ? undefined : typeName(type),
         isSnapshot: !!fields.is_snapshot, isResync: !!fields.is_resync,
     };
@@ -45,19 +47,21 @@ export function updateOf(fields, body) {
     return message;
 }
 
-/** Makes an update of a DELIVER. It has its own bytes, because other callbacks and retries need the
- *  original. @param {import('./codec.js').Fields} fields @param {Uint8Array} body
- *  @param {boolean} isRetry @returns {Update} */
-export function emittedUpdateOf(fields, body, isRetry) {
+/** Makes an update of a DELIVER. @param {import('./codec.js').Fields} fields
+ *  @param {Uint8Array} body @param {boolean} isRetry
+ *  @param {boolean} [isKept] other callbacks or retries need the body @returns {Update} */
+export function emittedUpdateOf(fields, body, isRetry, isKept = true) {
     const { path, clears } = fields, type = clears ? undefined : typeName(fields.type);
+    const text = type === 'json' && decoder.decode(body); // trimStart() drops a byte order mark
     /** @type {Update} */
     const update = {
-        value: type === 'binary' ? body.slice() : type && fromWire(fields.type, body), path, type,
+        value: text ? JSON.parse(text.trimStart()) : type && fromWire(fields.type, body, isKept),
+        path, type,
         isEmitted: true, delivery: fields.delivery ?? 0, isSnapshot: !!fields.is_replay,
         isRetained: !!fields.is_retained, isRedelivery: isRetry || !!fields.is_redelivery,
         headers: readHeaders(fields.headers),
     };
-    if (type === 'json') update.text = decoder.decode(body);
+    if (text) update.text = text;
     if (fields.principal) update.principal = fields.principal;
     if (clears) update.gone = 'removed';
     return update;

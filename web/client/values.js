@@ -1,9 +1,10 @@
 // values.js - JavaScript values as typed bytes, and back.
-import { EMPTY } from './codec.js';
+import { EMPTY, unshared } from './codec.js';
 import { mistake, WeftError } from './errors.js';
 
 const JSON_TYPE = 1, STRING = 2, BINARY = 3, INT64 = 4, DOUBLE = 5;
 const TYPES = { json: JSON_TYPE, string: STRING, binary: BINARY, int64: INT64, double: DOUBLE };
+const TYPE_NAMES = /** @type {Type[]} */ (Object.keys(TYPES));
 // What holds something that JSON.stringify turns into {}, and what to send instead.
 const LOST = /** @type {Record<string, string>} */ ({
     Blob: 'send await value.arrayBuffer()', File: 'send await value.arrayBuffer()',
@@ -61,21 +62,29 @@ function typeOf(value) {
     return isObject && bytesOf(value) ? 'binary' : 'json';
 }
 
-/** Throws if JSON would leave out what a value holds. @param {any} value @param {string} where */
-function refuseLost(value, where) {
-    if (typeof value.toJSON === 'function') return;
+/** Finds what JSON would leave out of a value, and returns its place and the reason. Only a failure
+ *  builds a text. @param {any} value @returns {string | undefined} */
+function findLost(value) {
+    if (typeof value.toJSON === 'function') return undefined;
     if (!isPlain(value)) {
         const name = nameOf(value);
-        if (LOST[name]) throw mistake(`${where}: JSON can't hold ${name}; ${LOST[name]}`);
-        if (isStream(value))
-            throw mistake(`${where}: JSON can't hold a stream; a handler can return one alone`);
-        if (bytesOf(value))
-            throw mistake(`${where}: JSON can't hold bytes; send them alone, or as base64`);
+        const what = LOST[name] ? `${name}; ${LOST[name]}`
+            : isStream(value) ? 'a stream; a handler can return one alone'
+            : bytesOf(value) && 'bytes; send them alone, or as base64';
+        if (what) return `: JSON can't hold ${what}`;
+    }
+    if (Array.isArray(value)) {
+        for (let at = 0; at < value.length; at++) {
+            const inner = value[at], lost = typeof inner === 'object' && inner && findLost(inner);
+            if (lost) return `.${at}${lost}`;
+        }
+        return undefined;
     }
     for (const key in value) {
-        const inner = value[key];
-        if (typeof inner === 'object' && inner !== null) refuseLost(inner, `${where}.${key}`);
+        const inner = value[key], lost = typeof inner === 'object' && inner && findLost(inner);
+        if (lost) return `.${key}${lost}`;
     }
+    return undefined;
 }
 
 /** Returns the JSON text of a value. @param {any} value */
@@ -90,7 +99,8 @@ function toJson(value) {
     }
     if (text === undefined && value !== undefined)
         throw mistake(`a ${typeof value} can't be sent`);
-    if (typeof value === 'object' && value !== null) refuseLost(value, 'value');
+    const lost = typeof value === 'object' && value && findLost(value);
+    if (lost) throw mistake(`value${lost}`);
     return text ?? 'null';
 }
 
@@ -122,15 +132,20 @@ export function convert(value, type, path) {
 }
 
 /** Returns the value's type and bytes. @param {any} given
- *  @param {{ encode: (text: string) => Uint8Array }} [utf8]
- *  @returns {{ type: number, body: Uint8Array }} */
+ *  @param {{ encode: (text: string) => Uint8Array }} [utf8] */
 export function toWire(given, utf8 = encoder) {
-    const { type, value } = given instanceof Typed ? given : { type: typeOf(given), value: given };
-    const number = TYPES[type];
-    if (number === undefined)
-        throw mistake(`unknown type "${type}": use ${Object.keys(TYPES).join(', ')}`);
-    if (type === 'json') return { type: number, body: utf8.encode(toJson(value)) };
-    if (type === 'string') return { type: number, body: utf8.encode(String(value)) };
+    const { type, body } = toBody(given);
+    return { type, body: typeof body === 'string' ? utf8.encode(body) : body };
+}
+
+/** As toWire, but leaves a text to the codec, which encodes it straight into its message.
+ *  @param {any} given @returns {{ type: number, body: import('./codec.js').Body }} */
+export function toBody(given) {
+    const isTyped = given instanceof Typed, value = isTyped ? given.value : given;
+    const type = isTyped ? given.type : typeOf(given), number = TYPES[type];
+    if (number === undefined) throw mistake(`unknown type "${type}": use ${TYPE_NAMES.join(', ')}`);
+    if (type === 'json') return { type: number, body: toJson(value) };
+    if (type === 'string') return { type: number, body: String(value) };
     if (type === 'double')
         return { type: number, body: eightBytes(data => data.setFloat64(0, Number(value), true)) };
     if (type === 'int64')
@@ -144,15 +159,17 @@ export function toWire(given, utf8 = encoder) {
 
 /** @param {number} number @returns {Type} */
 export function typeName(number) {
-    return /** @type {Type} */ (Object.keys(TYPES)[number - 1] ?? 'binary');
+    return TYPE_NAMES[number - 1] ?? 'binary';
 }
 
-/** Reads a value. An int64 is a number while that is exact. @param {number | undefined} type
- *  @param {Uint8Array} [body] @returns {any} */
-export function fromWire(type, body = EMPTY) {
+/** Reads a value. An int64 is a number while that is exact. Bytes get a buffer of their own.
+ *  @param {number | undefined} type @param {Uint8Array} [body]
+ *  @param {boolean} [isKept] the body is read again, so the program may not have it
+ *  @returns {any} */
+export function fromWire(type, body = EMPTY, isKept = false) {
     if (type === JSON_TYPE) return JSON.parse(decoder.decode(body));
     if (type === STRING) return stringDecoder.decode(body);
-    if (type !== INT64 && type !== DOUBLE) return body;
+    if (type !== INT64 && type !== DOUBLE) return isKept ? new Uint8Array(body) : unshared(body);
     const data = new DataView(body.buffer, body.byteOffset, body.byteLength);
     if (type === DOUBLE) return data.getFloat64(0, true);
     const integer = data.getBigInt64(0, true);

@@ -2,803 +2,697 @@
 
 /** Kinds of messages: their numbers, and the tables of their fields. */
 export const KINDS = {
-    HELLO: { number: 1, table: 'client_hello' },
-    WELCOME: { number: 2, table: 'client_welcome' },
-    REFUSED: { number: 3, table: 'client_refused' },
-    GRANT: { number: 6, table: 'client_grant' },
-    PING: { number: 4, table: '' },
-    PONG: { number: 5, table: 'client_pong' },
-    GOODBYE: { number: 7, table: 'client_goodbye' },
-    DONE: { number: 8, table: '' },
-    ERROR: { number: 9, table: 'client_error' },
-    MOVE: { number: 12, table: 'client_move' },
-    REQUEST: { number: 16, table: 'request' },
-    RESPONSE: { number: 17, table: 'response' },
-    CANCEL: { number: 18, table: 'cancel' },
-    STREAM_DATA: { number: 92, table: 'stream_data' },
-    STREAM_ACK: { number: 93, table: 'stream_ack' },
-    REGISTER: { number: 19, table: 'registration' },
-    UNREGISTER: { number: 20, table: 'registration' },
-    SPREAD: { number: 26, table: 'spread' },
-    PART: { number: 27, table: 'part' },
-    REQUESTS: { number: 10, table: 'request' },
-    RESPONSES: { number: 11, table: 'response' },
-    SUBSCRIBE: { number: 64, table: 'subscription' },
-    UNSUBSCRIBE: { number: 65, table: 'subscription' },
-    UPDATE: { number: 66, table: 'topic_update' },
-    UNSUBSCRIBED: { number: 67, table: 'unsubscribed' },
-    SNAPSHOTS_SENT: { number: 73, table: '' },
-    DELTAS_OFF: { number: 81, table: '' },
-    SET: { number: 68, table: 'topic_set' },
-    REMOVE: { number: 69, table: 'topic_remove' },
-    TOPIC: { number: 71, table: 'topic_result' },
-    FETCH: { number: 70, table: 'topic_fetch' },
-    TOPICS: { number: 72, table: 'topic_rows' },
-    MISSED: { number: 74, table: 'topic_missed' },
-    KEEP: { number: 75, table: 'topic_rule' },
-    MISSING_TOPIC: { number: 31, table: 'missing_topic' },
-    EMIT: { number: 76, table: 'emit' },
-    EMITTED: { number: 77, table: 'emit_result' },
-    DELIVER: { number: 78, table: 'emit_delivery' },
-    ACK: { number: 79, table: 'emit_ack' },
-    SUBSCRIPTIONS: { number: 80, table: '' },
-    RENEW: { number: 13, table: '' },
-    PERMISSIONS_CHANGED: { number: 14, table: '' },
-    REAUTHENTICATE: { number: 30, table: 'reauthenticate' },
-    AUTHENTICATE: { number: 28, table: 'authenticate' },
-    DECISION: { number: 29, table: 'decision' },
-    COMMAND: { number: 24, table: 'command' },
-    RESULT: { number: 25, table: 'result' },
-    LISTEN: { number: 21, table: 'listen' },
-    UNLISTEN: { number: 22, table: 'listen' },
-    EVENT: { number: 23, table: 'event' },
+    HELLO: [1, 'client_hello'],
+    WELCOME: [2, 'client_welcome'],
+    REFUSED: [3, 'client_refused'],
+    GRANT: [6, 'client_grant'],
+    PING: [4],
+    PONG: [5, 'client_pong'],
+    GOODBYE: [7, 'client_goodbye'],
+    DONE: [8],
+    ERROR: [9, 'client_error'],
+    MOVE: [12, 'client_move'],
+    REQUEST: [16, 'request'],
+    RESPONSE: [17, 'response'],
+    CANCEL: [18, 'cancel'],
+    STREAM_DATA: [92, 'stream_data'],
+    STREAM_ACK: [93, 'stream_ack'],
+    REGISTER: [19, 'registration'],
+    UNREGISTER: [20, 'registration'],
+    SPREAD: [26, 'spread'],
+    PART: [27, 'part'],
+    REQUESTS: [10, 'request'],
+    RESPONSES: [11, 'response'],
+    SUBSCRIBE: [64, 'subscription'],
+    UNSUBSCRIBE: [65, 'subscription'],
+    UPDATE: [66, 'topic_update'],
+    UNSUBSCRIBED: [67, 'unsubscribed'],
+    SNAPSHOTS_SENT: [73],
+    DELTAS_OFF: [81],
+    SET: [68, 'topic_set'],
+    REMOVE: [69, 'topic_remove'],
+    TOPIC: [71, 'topic_result'],
+    FETCH: [70, 'topic_fetch'],
+    TOPICS: [72, 'topic_rows'],
+    MISSED: [74, 'topic_missed'],
+    KEEP: [75, 'topic_rule'],
+    MISSING_TOPIC: [31, 'missing_topic'],
+    EMIT: [76, 'emit'],
+    EMITTED: [77, 'emit_result'],
+    DELIVER: [78, 'emit_delivery'],
+    ACK: [79, 'emit_ack'],
+    SUBSCRIPTIONS: [80],
+    RENEW: [13],
+    PERMISSIONS_CHANGED: [14],
+    REAUTHENTICATE: [30, 'reauthenticate'],
+    AUTHENTICATE: [28, 'authenticate'],
+    DECISION: [29, 'decision'],
+    COMMAND: [24, 'command'],
+    RESULT: [25, 'result'],
+    LISTEN: [21, 'listen'],
+    UNLISTEN: [22, 'listen'],
+    EVENT: [23, 'event'],
 };
 
-/** Fields: tag, name, type, limit. !: required; ?: must be understood. */
+/** A field per line: [tag] name type[bits of its limit] [limit]. The tag defaults to the next one.
+ *  !: required; ?: must be understood. */
 export const TABLES = {
-    client_hello: [
-        '1 version_min! uint 255',
-        '2 version_max! uint 255',
-        '3 mesh text 128',
-        '4 client_type text 128',
-        '5 environment text 1024',
-        '6 principal text 256',
-        '7 credentials bytes 16384',
-        '8 reconnect_ms uint 4294967295',
-        '9 session id',
-        '10 token bytes 32',
-        '11 received_seq uint',
-        '12 takes_packs bool',
-        '13 can_move bool',
-        '14 epoch uint 4294967295',
-        '15 returns_at_once bool',
-        '16 takes_pieces bool',
-        '17 takes_deltas bool',
-        '18 name? text 256',
-        '19 is_fresh bool',
-        '20 expiry_s? uint 4294967295',
-        '21 will? groups 8192',
-        '22 will_value bytes 32768',
-        '23 will_delay_s uint 4294967295',
-        '24 window uint 65535',
-        '25 closes_at_limit bool',
-        '26 previous id',
-        '28 takes_addresses bool',
-        '34 keepalive_s uint 65535',
-        '35 takes_rechecks bool',
-        '40 takes_large bool',
-        '41 mqtt_version uint 255',
-        '42 resends_calls bool',
-        '43 takes_mergeable bool',
-        '44 takes_progress bool',
-        '45 takes_any_node bool',
-        '46 nodes text 2048',
-        '47 ping_interval_s uint 65535',
-        '48 takes_paths bool',
-    ],
-    client_welcome: [
-        '1 version! uint 255',
-        '2 session! id',
-        '3 token bytes 32',
-        '4 node! text 128',
-        '5 mesh text 128',
-        '6 instance uint',
-        '7 reconnect_ms uint 4294967295',
-        '8 message_bytes_max uint 4294967295',
-        '9 recovered bool',
-        '10 received_seq uint',
-        '11 resumed_seq uint',
-        '12 takes_packs bool',
-        '13 epoch uint 4294967295',
-        '14 dropped bytes 16',
-        '15 takes_deltas bool',
-        '16 takes_emit bool',
-        '17 is_resumed bool',
-        '18 expiry_s uint 4294967295',
-        '19 principal text 256',
-        '20 acknowledges bool',
-        '21 sends_progress bool',
-        '22 takes_paths bool',
-    ],
-    client_refused: [
-        '1 code! uint 65535',
-        '2 text text 1024',
-        '3 retry_after_ms uint 4294967295',
-        '4 reason uint 255',
-    ],
-    property: [
-        '1 key! text 128',
-        '2 value text 4096',
-        '3 is_absent bool',
-    ],
-    node_address: [
-        '1 node! text 128',
-        '2 address! text 255',
-    ],
-    client_grant: [
-        '1 received_seq uint',
-        '2 messages_limit! uint 4294967295',
-        '3 bytes_limit! uint 4294967295',
-    ],
-    client_pong: [
-        '1 next_bytes uint 4294967295',
-    ],
-    client_goodbye: [
-        '1 reason! uint 255',
-        '2 text text 1024',
-        '3 received_seq uint',
-        '4 detach bool',
-        '5 fire_will bool',
-        '6 expiry_s uint 4294967295',
-        '7 cause uint 255',
-        '8 is_drained bool',
-    ],
-    client_error: [
-        '1 code! uint 65535',
-        '2 text text 1024',
-        '3 line uint 4294967295',
-        '4 column uint 4294967295',
-        '5 retry_after_ms uint 4294967295',
-    ],
-    client_move: [
-        '1 nodes text 2048',
-        '2 is_optional bool',
-    ],
-    request: [
-        '1 path! text 1024',
-        '2 type! uint 255',
-        '3 timeout_ms uint 300000',
-        '4 is_idempotent bool',
-        '5 sender id',
-        '7 to? id',
-        '8 filter? text 16384',
-        '9 properties groups 32768',
-        '13 affinity? text 256',
-        '14 affinity_used text 256',
-        '15 headers groups 65535',
-        '16 parent uint',
-        '17 may_hand_back bool',
-        '21 window uint 4194304',
-        '22 gap_ms uint 300000',
-        '23 total_ms uint 4294967295',
-    ],
-    response: [
-        '1 outcome! uint 65535',
-        '2 type uint 255',
-        '3 message text 1024',
-        '5 sent uint 4294967295',
-        '6 answered uint 4294967295',
-        '7 nodes_asked uint 4294967295',
-        '8 nodes_answered uint 4294967295',
-        '10 headers groups 65535',
-        '12 silent_nodes text 4096',
-        '13 stranded_nodes text 4096',
-        '14 stranded_sessions uint 4294967295',
-        '15 run_us uint 4294967295',
-        '16 wait_us uint 4294967295',
-        '17 is_stream bool',
-        '18 offset uint',
-        '19 app_code text 64',
-        '20 is_overloaded bool',
-    ],
-    cancel: [
-        '1 is_recall bool',
-    ],
-    stream_data: [
-        '1 type! uint 255',
-        '2 offset uint',
-        '3 headers groups 65535',
-    ],
-    stream_ack: [
-        '1 consumed uint',
-    ],
-    registration: [
-        '1 kind! uint 255',
-        '2 path! text 1024',
-        '3 keys text 512',
-        '4 is_shared bool',
-        '5 type uint 255',
-        '6 concurrency uint 65535',
-        '7 is_sticky bool',
-        '8 hands_back bool',
-        '9 occupied uint 65535',
-        '10 is_update bool',
-        '11 has_share bool',
-        '12 share uint 10000',
-        '13 version text 64',
-    ],
-    spread: [
-        '3 sent uint 4294967295',
-        '5 nodes_asked uint 4294967295',
-        '6 nodes_answered uint 4294967295',
-    ],
-    part: [
-        '1 session! id',
-        '2 outcome! uint 65535',
-        '3 type uint 255',
-        '4 message text 1024',
-        '6 name text 256',
-        '7 headers groups 65535',
-        '8 principal text 256',
-        '9 app_code text 64',
-    ],
-    subscription: [
-        '1 selector! text 1024',
-        '2 wants_end bool',
-        '3 last uint 4294967295',
-        '4 late bool',
-        '5 amendments bool',
-        '6 emitted? bool',
-        '7 delivery uint 255',
-        '8 group text 1024',
-        '9 skip_own bool',
-        '10 replay uint 255',
-        '11 tag uint',
-        '12 restores bool',
-        '13 only_end? bool',
-        '14 keeps_pushed bool',
-    ],
-    topic_update: [
-        '1 path! text 1024',
-        '2 type! uint 255',
-        '3 term! uint',
-        '4 instance! uint',
-        '5 n! uint',
-        '6 is_snapshot bool',
-        '7 is_resync bool',
-        '8 number uint',
-        '9 at_ms uint',
-        '10 principal text 256',
-        '11 session id',
-        '12 from uint 4294967295',
-        '13 grows bool',
-        '14 is_late bool',
-        '15 amends_term uint',
-        '16 amends_instance uint',
-        '17 amends_n uint',
-        '18 is_erased bool',
-        '19 base_term uint',
-        '20 base_instance uint',
-        '21 base_n uint',
-        '22 is_emitted bool',
-    ],
-    unsubscribed: [
-        '1 path text 1024',
-        '2 selector text 1024',
-        '3 reason! uint 255',
-        '4 term uint',
-        '5 instance uint',
-        '6 n uint',
-    ],
-    topic_set: [
-        '1 path! text 1024',
-        '2 type! uint 255',
-        '3 policy uint 255',
-        '4 mode uint 255',
-        '5 constraint uint 255',
-        '6 term uint',
-        '7 instance uint',
-        '8 n uint',
-        '9 expected_bytes uint 4294967295',
-        '10 remove_with_session bool',
-        '16 producer id',
-        '17 seq uint',
-        '18 after uint',
-        '19 settled uint',
-        '20 age_ms? uint',
-        '21 key? text 255',
-        '22 ttl_ms? uint',
-        '23 amends? bool',
-        '24 is_erased bool',
-        '25 is_emitted bool',
-        '26 delivery uint 255',
-        '27 headers groups 3072',
-        '30 notify bool',
-        '31 author? text 256',
-        '32 published_ms uint',
-    ],
-    topic_remove: [
-        '1 selector text 1024',
-    ],
-    topic_result: [
-        '1 code! uint 65535',
-        '2 text text 1024',
-        '3 term uint',
-        '4 instance uint',
-        '5 n uint',
-        '6 count uint 4294967295',
-        '10 number uint',
-        '11 is_final bool',
-    ],
-    topic_fetch: [
-        '1 selector! text 1024',
-        '2 limit uint 4294967295',
-        '3 after text 1024',
-        '4 without_values bool',
-        '5 history? bool',
-        '6 term uint',
-        '7 instance uint',
-        '8 n uint',
-        '9 rules? bool',
-        '10 depth? uint 65535',
-    ],
-    topic_rows: [
-        '1 code! uint 65535',
-        '2 text text 1024',
-        '3 total uint 4294967295',
-    ],
-    topic_row: [
-        '1 path! text 1024',
-        '2 type! uint 255',
-        '3 policy uint 255',
-        '4 term! uint',
-        '5 instance! uint',
-        '6 n! uint',
-        '7 value bytes 16777216',
-        '8 value_bytes uint 4294967295',
-        '9 creator id',
-        '10 number uint',
-        '11 at_ms uint',
-        '12 principal text 256',
-        '13 session id',
-        '14 last uint 4294967295',
-        '15 age_ms uint',
-        '16 authors bool',
-        '17 amended_ms uint',
-        '18 ttl_ms uint',
-    ],
-    topic_missed: [
-        '1 path! text 1024',
-        '2 count uint',
-        '3 term uint',
-        '4 instance uint',
-        '5 n uint',
-        '6 number uint',
-        '7 is_unknown bool',
-        '8 is_selector bool',
-    ],
-    topic_place: [
-        '1 path! text 1024',
-        '2 term! uint',
-        '3 instance! uint',
-        '4 n! uint',
-        '5 number uint',
-    ],
-    topic_rule: [
-        '1 selector! text 1024',
-        '2 last uint 4294967295',
-        '3 age_ms uint',
-        '4 authors bool',
-        '5 is_removed bool',
-    ],
-    missing_topic: [
-        '1 selector! text 1024',
-        '2 session! id',
-        '3 nodes text 512',
-        '4 coalesced uint 4294967295',
-    ],
-    emit: [
-        '1 path! text 1024',
-        '2 type! uint 255',
-        '3 headers groups 65535',
-        '4 delivery uint 255',
-        '5 key uint',
-        '6 ttl_ms uint',
-        '7 retain bool',
-        '8 clears bool',
-        '9 is_first bool',
-        '12 with_sender bool',
-        '13 seq uint',
-        '14 after uint',
-    ],
-    emit_header: [
-        '1 name text 32768',
-        '2 value bytes 32768',
-    ],
-    emit_result: [
-        '1 dropped uint 4294967295',
-    ],
-    emit_delivery: [
-        '1 path text 1024',
-        '2 type uint 255',
-        '3 headers groups 65535',
-        '4 origin uint',
-        '5 seq uint',
-        '6 ttl_ms uint',
-        '7 is_retained bool',
-        '8 clears bool',
-        '12 principal text 256',
-        '13 is_event bool',
-        '16 position uint',
-        '17 delivery uint 255',
-        '18 age_ms uint',
-        '19 is_replay bool',
-        '20 is_redelivery bool',
-        '21 is_stub bool',
-        '22 is_group bool',
-        '23 tag uint',
-    ],
-    emit_ack: [
-        '1 position uint',
-        '2 more uint 65535',
-        '3 is_received bool',
-        '4 key uint',
-        '5 is_declined bool',
-        '6 unread_from uint',
-    ],
-    reauthenticate: [
-        '1 principal text 256',
-        '2 credentials bytes 16384',
-        '3 is_renewal bool',
-    ],
-    authenticate: [
-        '1 name! text 128',
-        '2 principal text 256',
-        '3 credentials bytes 4096',
-        '4 timeout_ms! uint 300000',
-        '5 session id',
-    ],
-    decision: [
-        '1 code! uint 255',
-        '2 lasts_ms uint',
-        '3 claims groups 65536',
-        '4 retry uint 255',
-    ],
-    command: [
-        '1 verb! uint 255',
-        '2 session id',
-        '3 filter text 16384',
-        '4 text text 1024',
-        '5 keys text 16512',
-        '6 node text 128',
-        '7 limit uint 4294967295',
-        '8 timeout_ms uint 300000',
-        '9 includes_gone bool',
-        '12 add_roles groups 2304',
-        '13 remove_roles groups 2304',
-        '14 is_conflated bool',
-        '15 dry_run? bool',
-        '16 expect_max? uint 4294967295',
-        '17 sort text 128',
-        '19 selector text 1024',
-        '21 principal text 256',
-        '22 age_ms uint',
-        '23 versions bytes 64',
-        '24 room text 1024',
-        '25 permission text 128',
-        '26 is_hypothetical bool',
-        '27 is_paged? bool',
-        '28 after id',
-        '40 action uint 255',
-        '41 fire_will bool',
-        '48 backup uint',
-        '49 backup_step uint 255',
-        '52 name text 256',
-        '53 address text 255',
-        '54 trace uint',
-        '55 with_details bool',
-        '56 reason? text 128',
-        '57 request? uint',
-        '58 trace_id? text 32',
-        '59 only_failed? bool',
-        '61 took_us? uint',
-    ],
-    result: [
-        '1 code! uint 65535',
-        '2 text text 1024',
-        '3 session id',
-        '4 node text 128',
-        '5 matched uint 4294967295',
-        '6 applied uint 4294967295',
-        '7 failed uint 4294967295',
-        '8 total uint 4294967295',
-        '9 nodes_asked uint 4294967295',
-        '10 nodes_answered uint 4294967295',
-        '11 is_complete bool',
-        '12 took_us uint',
-        '14 state uint 255',
-        '15 removed uint 4294967295',
-        '16 id bytes 16',
-        '17 versions bytes 64',
-        '18 ended uint 4294967295',
-        '19 presumed_crashed text 4096',
-        '23 silent_nodes text 4096',
-        '24 is_gone bool',
-    ],
-    node_answer: [
-        '1 node! text 128',
-        '2 instance uint',
-        '3 code! uint 65535',
-        '4 text text 1024',
-        '5 matched uint 4294967295',
-        '6 applied uint 4294967295',
-        '7 failed uint 4294967295',
-        '8 total uint 4294967295',
-        '9 took_us uint',
-        '10 rows groups 1048576',
-        '11 removed uint 4294967295',
-        '12 has_changed_replicas bool',
-    ],
-    role: [
-        '1 name! text 64',
-    ],
-    session_row: [
-        '1 id! id',
-        '2 state! uint 255',
-        '3 node text 128',
-        '4 properties groups 1048576',
-        '5 is_conflated bool',
-        '6 queue_messages uint 4294967295',
-        '7 queue_bytes uint',
-        '8 conflated_total uint',
-        '9 lag_ms uint 4294967295',
-        '10 epoch uint 4294967295',
-        '11 copies uint 4294967295',
-        '12 selectors groups 1048576',
-        '13 selectors_total uint 4294967295',
-        '14 rooms groups 1048576',
-        '15 peak_calls uint 4294967295',
-        '16 peak_bytes uint 4294967295',
-        '17 inbox_messages uint 4294967295',
-        '18 inbox_bytes uint',
-        '19 expiry_s uint 4294967295',
-        '24 has_stats bool',
-        '25 calls uint 4294967295',
-        '26 received uint',
-        '27 sent uint',
-        '28 dropped uint',
-        '29 in_flight uint 4294967295',
-        '30 active_ms uint',
-        '31 disconnect_reason text 128',
-        '32 oldest_ms uint',
-        '33 keepalive_s uint 65535',
-        '34 will_path text 1024',
-        '35 will_value bytes 32768',
-        '36 will_type uint 255',
-        '37 will_delivery uint 255',
-        '38 will_retain bool',
-        '39 will_delay_s uint 4294967295',
-        '40 grants groups 1048576',
-        '41 grants_total uint 4294967295',
-        '42 inbox_messages_max uint 4294967295',
-        '43 inbox_bytes_max uint 4294967295',
-        '44 is_dormant bool',
-    ],
-    member_row: [
-        '1 name! text 128',
-        '2 zone text 128',
-        '3 version text 128',
-        '4 address text 255',
-        '5 instance uint',
-        '6 incarnation uint',
-        '7 state! uint 255',
-        '8 sessions uint 4294967295',
-        '9 lag_us uint',
-        '10 rtt_us uint',
-        '11 is_self bool',
-        '12 is_link_failed bool',
-    ],
-    handler_row: [
-        '1 kind! uint 255',
-        '2 path! text 1024',
-        '3 node text 128',
-        '4 session! id',
-        '5 state uint 255',
-        '6 in_flight uint 4294967295',
-        '7 requests uint',
-        '8 errors uint',
-        '9 mean_us uint',
-        '10 p99_us uint',
-        '11 last_error text 1024',
-        '12 concurrency uint 65535',
-        '13 reserved uint 4294967295',
-        '14 refused uint',
-        '15 subject uint 255',
-        '16 waiting uint 4294967295',
-        '17 queued uint',
-        '18 is_silent bool',
-        '19 has_share bool',
-        '20 share uint 10000',
-        '21 version text 64',
-        '22 principal text 256',
-        '23 address text 255',
-    ],
-    status_row: [
-        '1 is_ready bool',
-        '2 members uint 4294967295',
-        '3 sessions uint 4294967295',
-        '4 handlers uint 4294967295',
-        '5 sessions_here uint 4294967295',
-        '6 members_hash uint',
-        '7 directory_hash uint',
-        '8 topics_hash uint',
-        '9 behind uint',
-        '10 topics uint 4294967295',
-        '11 topics_full uint 4294967295',
-        '12 rights_hash uint',
-        '13 copies_due uint 4294967295',
-        '14 shared_versions bytes 64',
-        '15 shared_is_refused bool',
-        '16 wall_ms uint',
-        '17 everyone text 1024',
-        '18 named_due uint 4294967295',
-        '19 min_members uint 4294967295',
-        '24 hints uint',
-        '25 syncs_always bool',
-        '26 overdue uint 4294967295',
-        '27 expected text 512',
-        '28 links_failed uint 4294967295',
-        '29 reports_conditions bool',
-        '30 conditions groups 32768',
-        '33 uneven text 1024',
-        '34 uneven_remedy text 1024',
-    ],
-    condition_row: [
-        '1 name! text 128',
-        '2 summary text 1024',
-        '3 detail text 1024',
-        '4 remedy text 1024',
-        '5 is_critical bool',
-        '6 is_pending bool',
-    ],
-    counter_row: [
-        '1 name! text 128',
-        '2 value uint',
-    ],
-    setting_row: [
-        '1 name! text 128',
-        '2 value text 32768',
-        '3 from text 128',
-    ],
-    log_line_row: [
-        '1 number! uint',
-        '2 at_ms uint',
-        '3 level uint 255',
-        '4 event! text 128',
-        '5 fields text 1024',
-    ],
-    verdict_row: [
-        '1 at_ms uint',
-        '2 by text 128',
-        '3 event! text 128',
-        '4 helpers text 1032',
-        '5 rtt_us uint 4294967295',
-        '6 confirmations uint 4294967295',
-        '7 incarnation uint',
-    ],
-    trace_row: [
-        '1 event! text 128',
-        '2 at_ms uint',
-        '3 session id',
-        '4 principal text 4096',
-        '5 name text 4096',
-        '6 address text 4096',
-        '7 transport text 4096',
-        '8 path text 1024',
-        '9 reason text 128',
-        '10 detail text 1024',
-        '11 group text 1024',
-        '12 delivery uint 255',
-        '13 position uint',
-        '14 count uint',
-        '15 bytes uint',
-        '16 type uint 255',
-        '17 payload bytes 256',
-        '18 cause uint 255',
-        '19 request uint',
-        '20 traceparent text 55',
-        '21 worker id',
-        '22 worker_principal text 128',
-        '23 worker_name text 128',
-        '24 worker_node text 128',
-        '25 took_us uint',
-        '26 waited_us uint',
-        '27 travelled_us uint',
-        '28 ran_us uint',
-        '29 is_timed bool',
-        '30 ahead uint 4294967295',
-        '31 retries uint 255',
-    ],
-    explanation: [
-        '1 is_allowed bool',
-        '2 principal text 256',
-        '3 roles text 2080',
-        '4 details text 65536',
-    ],
-    backup_page: [
-        '1 members uint',
-        '2 expect uint 4294967295',
-        '3 versions bytes 64',
-        '4 index uint 4294967295',
-        '5 sessions uint 4294967295',
-        '6 is_last bool',
-        '7 data bytes 262144',
-        '8 record uint 255',
-        '9 copies uint 4294967295',
-    ],
-    shared_document: [
-        '1 version! uint',
-        '2 ancestors bytes 8192',
-        '3 text text 262144',
-        '4 changes groups 65536',
-    ],
-    shared_change: [
-        '1 version! uint',
-        '2 at_ms uint',
-        '3 principal text 256',
-        '4 node text 128',
-        '5 comment text 1024',
-        '6 lines text 4096',
-    ],
-    listen: [
-        '1 what! uint 255',
-        '2 filter text 16384',
-        '3 keys text 16512',
-        '9 room text 1024',
-    ],
-    event: [
-        '1 what! uint 255',
-        '2 event! uint 255',
-        '3 node text 128',
-        '4 zone text 128',
-        '5 instance uint',
-        '6 sequence uint',
-        '7 session id',
-        '8 state uint 255',
-        '9 reason uint 255',
-        '10 is_resync bool',
-        '14 is_last bool',
-        '16 room text 1024',
-        '17 users uint 4294967295',
-        '18 grace_ms uint 4294967295',
-    ],
-    room_user: [
-        '1 principal text 256',
-        '2 session id',
-        '3 sessions uint 4294967295',
-        '4 type uint 255',
-        '5 data bytes 512',
-    ],
-    room_row: [
-        '1 room! text 1024',
-        '2 users uint 4294967295',
-    ],
-    grant_record: [
-        '1 principal text 1048576',
-        '2 revision uint',
-        '3 grants groups 1048576',
-    ],
-    grant_list: [
-        '1 name text 1048576',
-        '2 values groups 1048576',
-    ],
-    grant_value: [
-        '1 value text 1048576',
-    ],
-    grant_query: [
-        '1 principal text 1048576',
-        '2 after text 1048576',
-    ],
+    client_hello: `\
+version_min! uint8
+version_max! uint8
+mesh text 128
+client_type text 128
+environment text 1024
+principal text 256
+credentials bytes 16384
+reconnect_ms uint32
+session id
+token bytes 32
+received_seq uint
+takes_packs bool
+can_move bool
+epoch uint32
+returns_at_once bool
+takes_pieces bool
+takes_deltas bool
+name? text 256
+is_fresh bool
+expiry_s? uint32
+will? groups 8192
+will_value bytes 32768
+will_delay_s uint32
+window uint16
+closes_at_limit bool
+previous id
+28 takes_addresses bool
+34 keepalive_s uint16
+takes_rechecks bool
+40 takes_large bool
+mqtt_version uint8
+resends_calls bool
+takes_mergeable bool
+takes_progress bool
+takes_any_node bool
+nodes text 2048
+ping_interval_s uint16
+takes_paths bool`,
+    client_welcome: `\
+version! uint8
+session! id
+token bytes 32
+node! text 128
+mesh text 128
+instance uint
+reconnect_ms uint32
+message_bytes_max uint32
+recovered bool
+received_seq uint
+resumed_seq uint
+takes_packs bool
+epoch uint32
+dropped bytes 16
+takes_deltas bool
+takes_emit bool
+is_resumed bool
+expiry_s uint32
+principal text 256
+acknowledges bool
+sends_progress bool
+takes_paths bool`,
+    client_refused: `\
+code! uint16
+text text 1024
+retry_after_ms uint32
+reason uint8`,
+    property: `\
+key! text 128
+value text 4096
+is_absent bool`,
+    client_grant: `\
+received_seq uint
+messages_limit! uint32
+bytes_limit! uint32`,
+    client_pong: `\
+next_bytes uint32`,
+    client_goodbye: `\
+reason! uint8
+text text 1024
+received_seq uint
+detach bool
+fire_will bool
+expiry_s uint32
+cause uint8
+is_drained bool`,
+    client_error: `\
+code! uint16
+text text 1024
+line uint32
+column uint32
+retry_after_ms uint32`,
+    client_move: `\
+nodes text 2048
+is_optional bool`,
+    request: `\
+path! text 1024
+type! uint8
+timeout_ms uint 300000
+is_idempotent bool
+sender id
+7 to? id
+filter? text 16384
+properties groups 32768
+13 affinity? text 256
+affinity_used text 256
+headers groups16
+parent uint
+may_hand_back bool
+21 window uint 4194304
+gap_ms uint 300000
+total_ms uint32`,
+    response: `\
+outcome! uint16
+type uint8
+message text 1024
+5 sent uint32
+answered uint32
+nodes_asked uint32
+nodes_answered uint32
+10 headers groups16
+12 silent_nodes text 4096
+stranded_nodes text 4096
+stranded_sessions uint32
+run_us uint32
+wait_us uint32
+is_stream bool
+offset uint
+app_code text 64
+is_overloaded bool`,
+    cancel: `\
+is_recall bool`,
+    stream_data: `\
+type! uint8
+offset uint
+headers groups16`,
+    stream_ack: `\
+consumed uint`,
+    registration: `\
+kind! uint8
+path! text 1024
+keys text 512
+is_shared bool
+type uint8
+concurrency uint16
+is_sticky bool
+hands_back bool
+occupied uint16
+is_update bool
+has_share bool
+share uint 10000
+version text 64`,
+    spread: `\
+3 sent uint32
+5 nodes_asked uint32
+nodes_answered uint32`,
+    part: `\
+session! id
+outcome! uint16
+type uint8
+message text 1024
+6 name text 256
+headers groups16
+principal text 256
+app_code text 64`,
+    subscription: `\
+selector! text 1024
+wants_end bool
+last uint32
+late bool
+amendments bool
+emitted? bool
+delivery uint8
+group text 1024
+skip_own bool
+replay uint8
+tag uint
+restores bool
+only_end? bool
+keeps_pushed bool`,
+    topic_update: `\
+path! text 1024
+type! uint8
+term! uint
+instance! uint
+n! uint
+is_snapshot bool
+is_resync bool
+number uint
+at_ms uint
+principal text 256
+session id
+from uint32
+grows bool
+is_late bool
+amends_term uint
+amends_instance uint
+amends_n uint
+is_erased bool
+base_term uint
+base_instance uint
+base_n uint
+is_emitted bool`,
+    unsubscribed: `\
+path text 1024
+selector text 1024
+reason! uint8
+term uint
+instance uint
+n uint`,
+    topic_set: `\
+path! text 1024
+type! uint8
+policy uint8
+mode uint8
+constraint uint8
+term uint
+instance uint
+n uint
+expected_bytes uint32
+remove_with_session bool
+16 producer id
+seq uint
+after uint
+settled uint
+age_ms? uint
+key? text8
+ttl_ms? uint
+amends? bool
+is_erased bool
+is_emitted bool
+delivery uint8
+headers groups 3072
+30 notify bool
+author? text 256
+published_ms uint`,
+    topic_remove: `\
+selector text 1024`,
+    topic_result: `\
+code! uint16
+text text 1024
+term uint
+instance uint
+n uint
+count uint32
+10 number uint
+is_final bool`,
+    topic_fetch: `\
+selector! text 1024
+limit uint32
+after text 1024
+without_values bool
+history? bool
+term uint
+instance uint
+n uint
+rules? bool
+depth? uint16`,
+    topic_rows: `\
+code! uint16
+text text 1024
+total uint32`,
+    topic_row: `\
+path! text
+type! uint
+policy uint
+term! uint
+instance! uint
+n! uint
+value bytes
+value_bytes uint
+creator id
+number uint
+at_ms uint
+principal text
+session id
+last uint
+age_ms uint
+authors bool
+amended_ms uint
+ttl_ms uint`,
+    topic_missed: `\
+path! text 1024
+count uint
+term uint
+instance uint
+n uint
+number uint
+is_unknown bool
+is_selector bool`,
+    topic_place: `\
+path! text 1024
+term! uint
+instance! uint
+n! uint
+number uint`,
+    topic_rule: `\
+selector! text 1024
+last uint32
+age_ms uint
+authors bool
+is_removed bool`,
+    missing_topic: `\
+selector! text 1024
+session! id
+nodes text 512
+coalesced uint32`,
+    emit: `\
+path! text 1024
+type! uint8
+headers groups16
+delivery uint8
+key uint
+ttl_ms uint
+retain bool
+clears bool
+is_first bool
+12 with_sender bool
+seq uint
+after uint`,
+    emit_header: `\
+name text 32768
+value bytes 32768`,
+    emit_result: `\
+dropped uint32`,
+    emit_delivery: `\
+path text 1024
+type uint8
+headers groups16
+origin uint
+seq uint
+ttl_ms uint
+is_retained bool
+clears bool
+12 principal text 256
+is_event bool
+16 position uint
+delivery uint8
+age_ms uint
+is_replay bool
+is_redelivery bool
+is_stub bool
+is_group bool
+tag uint`,
+    emit_ack: `\
+position uint
+more uint16
+is_received bool
+key uint
+is_declined bool
+unread_from uint`,
+    reauthenticate: `\
+principal text 256
+credentials bytes 16384
+is_renewal bool`,
+    authenticate: `\
+name! text 128
+principal text 256
+credentials bytes 4096
+timeout_ms! uint 300000
+session id`,
+    decision: `\
+code! uint8
+lasts_ms uint
+claims groups 65536
+retry uint8`,
+    command: `\
+verb! uint8
+session id
+filter text 16384
+text text 1024
+keys text 16512
+node text 128
+limit uint32
+timeout_ms uint 300000
+includes_gone bool
+12 add_roles groups 2304
+remove_roles groups 2304
+is_conflated bool
+dry_run? bool
+expect_max? uint32
+sort text 128
+19 selector text 1024
+21 principal text 256
+age_ms uint
+versions bytes 64
+room text 1024
+permission text 128
+is_hypothetical bool
+is_paged? bool
+after id
+40 action uint8
+fire_will bool
+48 backup uint
+backup_step uint8
+52 name text 256
+address text8
+trace uint
+with_details bool
+reason? text 128
+request? uint
+trace_id? text 32
+only_failed? bool
+61 took_us? uint`,
+    result: `\
+code! uint16
+text text 1024
+session id
+node text 128
+matched uint32
+applied uint32
+failed uint32
+total uint32
+nodes_asked uint32
+nodes_answered uint32
+is_complete bool
+took_us uint
+14 state uint8
+removed uint32
+id bytes 16
+versions bytes 64
+ended uint32
+presumed_crashed text 4096
+23 silent_nodes text 4096
+is_gone bool`,
+    node_answer: `\
+node! text 128
+instance uint
+code! uint16
+text text 1024
+matched uint32
+applied uint32
+failed uint32
+total uint32
+took_us uint
+rows groups 1048576
+removed uint32
+has_changed_replicas bool`,
+    role: `\
+name! text 64`,
+    session_row: `\
+id! id
+state! uint
+node text
+properties groups
+is_conflated bool
+queue_messages uint
+queue_bytes uint
+conflated_total uint
+lag_ms uint
+epoch uint
+copies uint
+selectors groups
+selectors_total uint
+rooms groups
+peak_calls uint
+peak_bytes uint
+inbox_messages uint
+inbox_bytes uint
+expiry_s uint
+24 has_stats bool
+calls uint
+received uint
+sent uint
+dropped uint
+in_flight uint
+active_ms uint
+disconnect_reason text
+oldest_ms uint
+keepalive_s uint
+will_path text
+will_value bytes
+will_type uint
+will_delivery uint
+will_retain bool
+will_delay_s uint
+grants groups
+grants_total uint
+inbox_messages_max uint
+inbox_bytes_max uint
+is_dormant bool`,
+    member_row: `\
+name! text
+zone text
+version text
+address text
+instance uint
+incarnation uint
+state! uint
+sessions uint
+lag_us uint
+rtt_us uint
+is_self bool
+is_link_failed bool`,
+    handler_row: `\
+kind! uint
+path! text
+node text
+session! id
+state uint
+in_flight uint
+requests uint
+errors uint
+mean_us uint
+p99_us uint
+last_error text
+concurrency uint
+reserved uint
+refused uint
+subject uint
+waiting uint
+queued uint
+is_silent bool
+has_share bool
+share uint
+version text
+principal text
+address text`,
+    status_row: `\
+is_ready bool
+members uint
+sessions uint
+handlers uint
+sessions_here uint
+members_hash uint
+directory_hash uint
+topics_hash uint
+behind uint
+topics uint
+topics_full uint
+rights_hash uint
+copies_due uint
+shared_versions bytes
+shared_is_refused bool
+wall_ms uint
+everyone text
+named_due uint
+min_members uint
+24 hints uint
+syncs_always bool
+overdue uint
+expected text
+links_failed uint
+reports_conditions bool
+conditions groups
+33 uneven text
+uneven_remedy text`,
+    condition_row: `\
+name! text
+summary text
+detail text
+remedy text
+is_critical bool
+is_pending bool`,
+    counter_row: `\
+name! text
+value uint`,
+    log_line_row: `\
+number! uint
+at_ms uint
+level uint
+event! text
+fields text`,
+    trace_row: `\
+event! text
+at_ms uint
+session id
+principal text
+name text
+address text
+transport text
+path text
+reason text
+detail text
+group text
+delivery uint
+position uint
+count uint
+bytes uint
+type uint
+payload bytes
+cause uint
+request uint
+traceparent text
+worker id
+worker_principal text
+worker_name text
+worker_node text
+took_us uint
+waited_us uint
+travelled_us uint
+ran_us uint
+is_timed bool
+ahead uint
+retries uint`,
+    listen: `\
+what! uint8
+filter text 16384
+keys text 16512
+9 room text 1024`,
+    event: `\
+what! uint8
+event! uint8
+node text 128
+zone text 128
+instance uint
+sequence uint
+session id
+state uint8
+reason uint8
+is_resync bool
+14 is_last bool
+16 room text 1024
+users uint32
+grace_ms uint32`,
+    room_user: `\
+principal text 256
+session id
+sessions uint32
+type uint8
+data bytes 512`,
+    room_row: `\
+room! text
+users uint`,
+    grant_record: `\
+principal text 1048576
+revision uint
+grants groups 1048576`,
+    grant_list: `\
+name text 1048576
+values groups 1048576`,
+    grant_value: `\
+value text 1048576`,
+    grant_query: `\
+principal text 1048576
+after text 1048576`,
 };
 
 /** What a COMMAND does. */

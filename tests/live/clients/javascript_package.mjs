@@ -24,7 +24,7 @@ function checkManifests() {
     const project = readFileSync(join(ROOT, 'CMakeLists.txt'), 'utf8');
     assert.equal(own.version, project.match(/project\(weft VERSION (\S+)/)[1], 'the same as weftd');
     for (const key of ['name', 'version', 'exports', 'types', 'engines', 'peerDependencies',
-        'peerDependenciesMeta'])
+        'peerDependenciesMeta', 'browser'])
         assert.equal(JSON.stringify(top[key]).replaceAll('./web/client/', './'),
             JSON.stringify(own[key]), `both package.json have the same ${key}`);
 }
