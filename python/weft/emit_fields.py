@@ -3,9 +3,11 @@ It checks what the node would, because level 0 gets no answer."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum
+from functools import lru_cache
 from math import ceil, inf
 from typing import Any, Union
 
@@ -19,6 +21,10 @@ from .values import Value, value_encode
 HEADERS_BYTES_MAX, RETAINED_HEADERS_BYTES_MAX = 32 * 1024, 3 * 1024
 TTL_S_MAX = 3653 * 86400
 BINARY_HEADER = ":correlation"
+
+# What follows the path in a DELIVER of level 0 without options: type, origin and seq.
+_UINT = rb"(?:\x01.|\x02..|\x04....|\x08........)"
+_match_plain = re.compile(rb"\x02\x01.(?:\x04%b)?(?:\x05%b)?" % (_UINT, _UINT), re.DOTALL).fullmatch
 
 Header = tuple[str, Union[str, bytes]]  # only the value of `:correlation` is bytes
 Headers = Union[Mapping[str, Union[str, bytes]], Iterable[Header]]
@@ -94,12 +100,37 @@ def headers_decode(encoded: bytes) -> tuple[Header, ...]:
                  for name, value in pairs)
 
 
-def emit_encode(path: str, value: Value | Absent, headers: Headers, delivery: int, retain: bool,
-                ttl: Duration | None) -> tuple[dict[str, Any], bytes]:
-    """Returns the fields and body of an EMIT. Raises Error."""
+def _emit_path(path: str) -> str:
     path = normal_path(path)
     if "*" in path or ("+" in path and "+" in path.split("/")):
         raise Error(Code.INVALID_PATH, f"{path[:100]!r} has a wildcard")
+    return path
+
+
+@lru_cache(maxsize=1024)
+def plain_emit_fields(path: str, kind: int) -> bytes:
+    """Encodes the fields of an EMIT without options. Raises Error."""
+    return wire.path_field(_emit_path(path).encode()) + _type_field(kind)
+
+
+@lru_cache(maxsize=None)
+def _type_field(kind: int) -> bytes:
+    return wire.without_path(wire.encode("emit", {"path": "", "type": kind}))
+
+
+def plain_delivery_of(fields: bytes) -> tuple[str, int] | None:
+    """Returns the path and value type of a DELIVER of level 0 without options, or else None."""
+    try:
+        path, rest = wire.split_path(fields)
+    except wire.Malformed:  # a stub has no path
+        return None
+    return (path, rest[2]) if _match_plain(rest) else None
+
+
+def emit_encode(path: str, value: Value | Absent, headers: Headers, delivery: int, retain: bool,
+                ttl: Duration | None) -> tuple[dict[str, Any], bytes]:
+    """Returns the fields and body of an EMIT. Raises Error."""
+    path = _emit_path(path)
     check_delivery(delivery)
     lifetime = 0 if ttl is None or ttl == inf else seconds(ttl)
     if lifetime and not 1 <= lifetime <= TTL_S_MAX:

@@ -11,15 +11,16 @@ from typing import Any
 
 from . import wire
 from .durations import Duration
-from .emit_fields import Absent, Headers, emit_encode
+from .emit_fields import Absent, Headers, emit_encode, plain_emit_fields
 from .numbers import Kind
 from .session import fields_of
 from .topics import Topics
-from .values import Value
+from .values import Value, value_encode
 from .wire import Message
 
 BURST_BYTES, MESSAGE_BYTES = 256 * 1024, 256  # each message counts for at least that
 YIELD_S = 0.005  # a loop that only emits lets its messages leave, and other tasks run, this often
+_EMIT, _ABSENT = int(Kind.EMIT), Absent.VALUE  # looking up a member of an enum is slow
 
 
 class Emitter(Topics):
@@ -29,7 +30,7 @@ class Emitter(Topics):
         self._key = secrets.randbits(62)  # a durable session may hold those of an earlier process
         self._unreleased: set[int] = set()  # keys whose release is not confirmed
         self._burst_bytes = 0
-        self._yielded = 0.0
+        self._yield_at = 0.0
         self._last_burst: asyncio.Future[Message] | None = None
         self._burst_before: asyncio.Future[Message] | None = None
         self._session.connected.append(self._release_again)
@@ -47,35 +48,51 @@ class Emitter(Topics):
         ttl       discard the message if it is undelivered after this time, and expire a retained
                   value: 1 s to 10 years
         with_sender  subscribers receive this session's authenticated principal"""
-        fields, body = emit_encode(path, value, headers, delivery, retain, ttl)
-        if with_sender:
-            fields["with_sender"] = True
-        if delivery == 0 and not retain:
-            await self._queue(fields, body)
-            return 0
-        if delivery == 2:
+        if (type(delivery) is int and type(path) is str and ttl is None and value is not _ABSENT and
+                not (delivery or headers or retain or with_sender)):
+            kind, body = value_encode(value)
+            encoded = plain_emit_fields(path, kind)
+        else:
+            fields, body = emit_encode(path, value, headers, delivery, retain, ttl)
+            if with_sender:
+                fields["with_sender"] = True
+            if delivery or retain:
+                return await self._emit_answered(fields, body, timeout)
+            encoded = fields_of(fields, "emit")
+        session, size = self._session, len(encoded) + len(body)
+        session.check(size)
+        session.here.say(_EMIT, encoded, body)
+        self._burst_bytes += MESSAGE_BYTES + size
+        if (self._burst_bytes >= BURST_BYTES or self._burst_before is not None or
+                session.backlog.clock() > self._yield_at):
+            await self._pace()
+        return 0
+
+    async def _emit_answered(self, fields: dict[str, Any], body: bytes, timeout: Duration) -> int:
+        if fields["delivery"] == 2:
             fields["key"] = self._key = self._key + 1
         try:
             dropped: int = (await self._change(Kind.EMIT, fields, body, timeout)).get("dropped", 0)
         finally:
-            if delivery == 2:
+            if "key" in fields:
                 self._release(fields["key"])
         return dropped
 
-    async def _queue(self, fields: dict[str, Any], body: bytes) -> None:
-        session, encoded = self._session, fields_of(fields, "emit")
-        session.check(len(encoded) + len(body))
-        session.here.say(Kind.EMIT, encoded, body)
-        self._burst_bytes += MESSAGE_BYTES + len(encoded) + len(body)
+    async def _pace(self) -> None:
+        """Waits if the node is more than a burst behind, and lets the loop run now and then."""
+        session, clock = self._session, self._session.backlog.clock
         if self._burst_bytes >= BURST_BYTES:
             self._burst_bytes = 0
             self._burst_before = self._last_burst
             self._last_burst = session.send(Kind.ACK, b"", b"", session.options.timeout, True)[1]
         if self._burst_before is not None and not self._burst_before.done():
             await asyncio.shield(self._burst_before)  # after a timeout, the outbox fills
-        elif session.loop.time() - self._yielded > YIELD_S:
+        else:
+            self._burst_before = None
+            if clock() <= self._yield_at:
+                return
             await asyncio.sleep(0)
-            self._yielded = session.loop.time()
+        self._yield_at = clock() + YIELD_S
 
     def _release(self, key: int) -> None:
         """Lets the node forget a key. A durable session keeps it even on another node."""

@@ -23,7 +23,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 from collections import Counter
-from collections.abc import AsyncGenerator, Awaitable, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -34,22 +34,22 @@ from .acks import Acks
 from .callbacks import FAILURES, LOG, Stop, is_own_cancellation, must_be_callable
 from .channel import Channel
 from .credit import INBOX_WINDOW
-from .emit_fields import check_delivery
+from .emit_fields import check_delivery, plain_delivery_of
 from .errors import Error, error_of
 from .feed import Feed, Merging
 from .iterator import FeedIterator
 from .numbers import Code, Kind
 from .overlap import Overlap
-from .paths import has_wildcard, is_match, normal_selector
+from .paths import normal_selector
 from .places import Places
+from .selector_index import SelectorIndex
 from .session import Session, fields_of
 from .standing import Confirmation, Standing
-from .updates import ManualUpdate, Update, emitted_update_of
+from .updates import ManualUpdate, Update, emitted_update_of, plain_update_of
 from .wire import Message
 
 REPLAYS, IF_NEW, NEVER = ("always", "if_new", "never"), 1, 2
 RETRY_S, RETRY_MAX_S = 1.0, 30.0
-ROUTES_MAX = 65536  # paths whose entries are remembered
 RETAINED_MAX = 100_000  # paths that an entry remembers
 MISSED_MAX = 1024  # paths whose losses a stale entry counts; further ones count for its selector
 COMPARE_S, PAGE = 0.25, 10000
@@ -329,8 +329,7 @@ class Inbox:
         self._comparison: asyncio.Task[None] | None = None
         self._entries: dict[Subscription, _Entry] = {}
         self._by_tag: dict[int, _Entry] = {}
-        self._scanned: dict[_Entry, None] = {}  # with wildcards or a group; _entries finds the rest
-        self._routes: dict[str, list[_Entry]] = {}
+        self._index: SelectorIndex[_Entry] = SelectorIndex()
         self._dropped: set[Subscription] = set()  # their UNSUBSCRIBE is not confirmed
         self._versions = Places()  # of the last UPDATE of each path
         self._overlap = Overlap(session, caught_up)
@@ -365,7 +364,7 @@ class Inbox:
 
     async def unsubscribe(self, selector: str) -> bool:
         """Ends the subscriptions to exactly this selector. Returns whether there were any."""
-        entries = [entry for entry in self._entries.values() if entry.key.selector == selector]
+        entries = self._index.get(selector)
         for entry in entries:
             await self._confirm(entry.key, self._unsubscribe(entry))
         return bool(entries)
@@ -481,15 +480,12 @@ class Inbox:
             return
         entry.tags.append(tag_of(entry.key))
         self._entries[entry.key] = self._by_tag[entry.tags[0]] = entry
-        if entry.key.group or has_wildcard(entry.key.selector):
-            self._scanned[entry] = None
-        self._routes.clear()
+        self._index.add(entry.key.selector, entry)
 
     def _delete(self, entry: _Entry) -> None:
         """Forgets an entry, and acknowledges what it holds."""
         del self._entries[entry.key]
-        self._scanned.pop(entry, None)
-        self._routes.clear()
+        self._index.remove(entry.key.selector, entry)
         for tag in entry.tags:
             self._by_tag.pop(tag, None)
         for consumer in entry.consumers:
@@ -607,16 +603,11 @@ class Inbox:
 
     # ---- receiving ----
 
-    def _matching(self, path: str) -> list[_Entry]:
+    def _matching(self, path: str) -> Sequence[_Entry]:
         """Returns the entries whose selectors match, with groups."""
-        found = self._routes.get(path)
-        if found is None:
-            if len(self._routes) >= ROUTES_MAX:
-                self._routes.clear()
-            exact = self._entries.get(Subscription(path))
-            found = self._routes[path] = [exact] if exact else []
-            found += [entry for entry in self._scanned if is_match(entry.key.selector, path) and
-                      (path[:1] != "$" or entry.key.selector[0] == "$")]  # wildcards skip it
+        found = self._index.matching(path)
+        if path[:1] == "$":  # a leading wildcard skips it
+            return [entry for entry in found if entry.key.selector[0] == "$"]
         return found
 
     def matches(self, path: str) -> bool:
@@ -658,13 +649,25 @@ class Inbox:
         if "term" in fields or "is_unknown" in fields or "count" not in fields:
             return False
         path, is_selector = fields["path"], fields.get("is_selector", False)
-        # A selector finds its own entry twice, by its text and by its wildcards.
-        for entry in dict.fromkeys(self._matching(path)):
-            if not is_selector or entry.key.selector == path:
-                entry.report_missed(path, fields["count"], is_selector)
+        for entry in self._index.get(path) if is_selector else self._matching(path):
+            entry.report_missed(path, fields["count"], is_selector)
         return True
 
     def _deliver(self, channel: Channel, message: Message) -> None:
+        """Takes a DELIVER. Outside a move, a plain one needs none of the bookkeeping."""
+        session = self._session
+        is_settled = not (session.is_leaving or session.is_moving() or self._overlap.is_active())
+        plain = plain_delivery_of(message.fields) if is_settled else None
+        if plain is None:
+            self._admit(channel, message)
+            return
+        (path, kind), body = plain, message.body
+        for entry in self._matching(path):
+            if not entry.key.group:
+                for consumer in entry.consumers:
+                    consumer.feed.put(plain_update_of(path, kind, body), len(body))
+
+    def _admit(self, channel: Channel, message: Message) -> None:
         fields = wire.decode("emit_delivery", message.fields)
         if not channel.acks.admit(fields) or self._session.is_leaving:
             return

@@ -60,6 +60,10 @@ class Overlap:
         the node has queued during the whole absence."""
         self._forget_at = self._loop.time() + REMEMBER_S
 
+    def is_active(self) -> bool:
+        """Returns whether a message may have to be held, or may be a duplicate."""
+        return self._waiter is not None or bool(self._seen)
+
     def is_holding(self) -> bool:
         return self._waiter is not None
 

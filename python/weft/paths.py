@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from functools import lru_cache
-from itertools import zip_longest
 
 from .callbacks import LOG
 from .errors import Error
@@ -13,9 +12,12 @@ from .numbers import Code
 PATH_BYTES, SEGMENT_BYTES = 1024, 255
 
 
-@lru_cache(maxsize=4096)
 def normal_path(path: str) -> str:
     """Returns the path or selector without `/` at its ends. Raises Error INVALID_PATH."""
+    # Most paths pass this test, which is about as fast as a cache, and also when they never repeat.
+    if (type(path) is str and 0 < len(path) <= SEGMENT_BYTES and path.isascii() and
+            path[0] != "/" != path[-1] and "//" not in path and "\0" not in path):
+        return path
     _check_text(path)
     normal = path.strip("/")
     if not normal:
@@ -58,16 +60,6 @@ def has_wildcard(selector: str) -> bool:
     """Tells whether a selector can mean several topics."""
     segments = selector.split("/")
     return "+" in segments or segments[-1] == "**"
-
-
-def may_overlap(one: str, other: str) -> bool:
-    """Tells whether one topic can match both selectors."""
-    for a, b in zip_longest(one.split("/"), other.split("/")):
-        if "**" in (a, b):
-            return True
-        if a != b and (a is None or b is None or "+" not in (a, b)):
-            return False
-    return True
 
 
 def is_match(selector: str, path: str) -> bool:

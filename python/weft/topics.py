@@ -29,11 +29,12 @@ from .inbox import DeadLetter, Inbox, Subscription, Wanted
 from .iterator import FeedIterator
 from .numbers import Code, Ended, Kind, Policy, Type, named
 from .options import Withdrawn
-from .paths import has_wildcard, is_match, may_overlap, normal_path, normal_selector
+from .paths import is_match, normal_path, normal_selector
 from .places import places_encode
 from .receiver import DirectFeed, Receiver
 from .records import TopicRow, Version, topic_of, version_of
 from .retries import SCHEMAS, Retries, result_of
+from .selector_index import SelectorIndex
 from .session import Session, fields_of
 from .standing import Confirmation, Standing
 from .texts import Texts
@@ -44,7 +45,7 @@ from .wire import Message
 MODES = {"set": 0, "create": 1, "update": 2}
 APPEND = 3  # mode of a SET
 TTL_S_MAX = 1 << 32
-ROUTES_MAX = 65536  # paths whose subscriptions are remembered, and paths whose types are
+TYPES_MAX = 65536  # paths whose types are remembered
 # What waits at one node is sent within so long, or the node has closed the session. So nothing
 # older than a removal that another node told comes later.
 REMOVALS_S = 60.0
@@ -108,8 +109,8 @@ class Topics:
 
     def _init_topics(self) -> None:
         self._subscriptions: dict[str, list[_Subscription]] = {}  # by selector
-        self._patterns: set[str] = set()  # selectors with wildcards
-        self._routes: dict[str, list[_Subscription]] = {}
+        self._index: SelectorIndex[_Subscription] = SelectorIndex()
+        self._subscribers = self._index.matching  # by the path of a topic
         self._is_pushed = False  # another session has subscribed this one to topics
         self._pushed_feed = DirectFeed(self._session)
         self._pushed = self._new_pushed()  # receives them
@@ -217,7 +218,7 @@ class Topics:
         if not is_number(value):
             raise Error(why.code, f"{path} has the type {named(Type, kind)}, and the value the "
                         f"type {named(Type, own)}")
-        if len(self._types) >= ROUTES_MAX:
+        if len(self._types) >= TYPES_MAX:
             self._types.clear()
         self._types[path] = kind
         return kind
@@ -399,11 +400,10 @@ class Topics:
         subscription = _Subscription(selector, Feed(self._session, callback, str(standing)),
                                      standing, wanted)
         standing.says = lambda: self._encode_subscribe(subscription)
-        is_joining = self._has_others(selector)
+        # The node may already send some of its topics for another reason.
+        is_joining = self._is_pushed or self._index.overlaps_another(selector)
         self._subscriptions.setdefault(selector, []).append(subscription)
-        if has_wildcard(selector):
-            self._patterns.add(selector)
-        self._routes.clear()
+        self._index.add(selector, subscription)
         if self._session.options.debug and not self._session.is_durable:  # it would keep the probe
             subscription.probe = asyncio.create_task(probe_emitted(self._inbox, selector))
         answer = self._session.standings.begin(standing)
@@ -470,12 +470,6 @@ class Topics:
         finally:
             self._leaving -= 1
 
-    def _has_others(self, selector: str) -> bool:
-        """Whether the node may send a topic of this selector because of another one already."""
-        others = self._subscriptions if has_wildcard(selector) else self._patterns
-        return self._is_pushed or any(other != selector and may_overlap(selector, other)
-                                      for other in others)
-
     async def _join(self, subscription: _Subscription) -> None:
         """Gets the values that there are. The node does not send those again that it sends because
         of other selectors."""
@@ -503,34 +497,19 @@ class Topics:
         if subscription not in sharing:
             return False
         sharing.remove(subscription)
+        self._index.remove(selector, subscription)
         if not sharing:
             del self._subscriptions[selector]
-            self._patterns.discard(selector)
         if self._session.former is not None:
             self._outdated.add(selector)
         subscription.feed.stop()
         subscription.end_probe()
-        self._routes.clear()
         for texts in self._texts.values():
             texts.forget_unwanted()
         return True
 
     def _all(self) -> list[_Subscription]:
         return [each for sharing in self._subscriptions.values() for each in sharing]
-
-    def _subscribers(self, path: str) -> list[_Subscription]:
-        """The subscriptions whose selectors mean the topic."""
-        found = self._routes.get(path)
-        if found is None:
-            if len(self._routes) >= ROUTES_MAX:
-                self._routes.clear()
-            selectors = [selector for selector in self._patterns if is_match(selector, path)]
-            found = [each for selector in (path, *selectors)
-                     for each in self._subscriptions.get(selector, ())]
-            self._routes[path] = found
-            for each in found:
-                each.end_probe()
-        return found
 
     def _is_wanted(self, path: str) -> bool:
         """Whether the program receives the topic."""
@@ -551,6 +530,9 @@ class Topics:
             return
         update = update_of(fields, body)
         size += len(body if "base_term" in fields else sent)
+        if self._session.options.debug:
+            for subscription in self._subscribers(update.path):
+                subscription.end_probe()
         if "is_emitted" not in fields:
             self._inbox.update(channel, update, fields.get("type", 0), body, size, merging)
         if (self._outdated and channel is self._session.former and
@@ -640,12 +622,11 @@ class Topics:
         for subscription in sharing:
             subscription.feed.put(Update(selector, ended=reason), 0)
             subscription.end_probe()
+            self._index.remove(selector, subscription)
             self._session.standings.forget(subscription.standing)
             self._session.standings.withdrawn(subscription.standing)
         if sharing:
             del self._subscriptions[selector]
-            self._patterns.discard(selector)
-            self._routes.clear()
         else:  # another session had subscribed this one
             notify(self._session.context, self._session.options.ended,
                    Withdrawn("subscription", selector, None))

@@ -8,9 +8,9 @@ from typing import Any
 
 from .emit_fields import Header, headers_decode
 from .errors import Error
-from .numbers import Code, Ended, Type
+from .numbers import Code, Ended
 from .records import Version, version_of
-from .values import value_decode
+from .values import JSON, value_decode
 from .wire import SessionId
 
 _REQUIRED_FIELDS = 5  # of an UPDATE or a row: the path, the type and the three of the version
@@ -108,15 +108,27 @@ def update_of(fields: dict[str, Any], body: bytes) -> Update:
     return update
 
 
+def plain_update_of(path: str, kind: int, body: bytes, make: Callable[..., Update] = Update
+                    ) -> Update:
+    """Makes an update of an emitted message that has only a path and a value."""
+    update = make(path, value_decode(kind, body))
+    update.is_emitted = True
+    if kind == JSON:
+        update.text = body.decode(errors="replace")
+    return update
+
+
 def emitted_update_of(fields: dict[str, Any], body: bytes, is_retry: bool,
                       make: Callable[..., Update] = Update) -> Update:
     """Makes an update of a DELIVER."""
-    clears = fields.get("clears", False)
-    return make(
-        fields.get("path", ""), None if clears else value_decode(fields.get("type", 0), body),
-        is_snapshot=fields.get("is_replay", False), ended=Ended.REMOVED if clears else None,
-        is_emitted=True, headers=headers_decode(fields["headers"]) if "headers" in fields else (),
-        delivery=fields.get("delivery", 0), is_retained=fields.get("is_retained", False),
-        principal=fields.get("principal", ""),
-        is_redelivery=is_retry or fields.get("is_redelivery", False),
-        text=body.decode(errors="replace") if fields.get("type") == Type.JSON else None)
+    update = plain_update_of(fields.get("path", ""), fields.get("type", 0), body, make)
+    if fields.get("clears"):
+        update.value, update.ended = None, Ended.REMOVED
+    if "headers" in fields:
+        update.headers = headers_decode(fields["headers"])
+    update.is_snapshot = fields.get("is_replay", False)
+    update.delivery = fields.get("delivery", 0)
+    update.is_retained = fields.get("is_retained", False)
+    update.principal = fields.get("principal", "")
+    update.is_redelivery = is_retry or fields.get("is_redelivery", False)
+    return update

@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import struct
 from collections.abc import Mapping
+from json.encoder import encode_basestring  # type: ignore[attr-defined]
 from typing import Any, Union
 
 from .errors import Error
@@ -15,7 +16,12 @@ from .numbers import Code, Type, named
 
 _INT64 = struct.Struct("<q")
 _DOUBLE = struct.Struct("<d")
-_json_of = json.JSONEncoder(ensure_ascii=False, allow_nan=False).encode  # dumps() makes one a call
+_ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False)
+_make_c_encoder = getattr(json.encoder, "c_make_encoder", None)  # only CPython has it
+_json_prefix_of = json.JSONDecoder().raw_decode
+# As plain ints, because looking up a member of an enum costs as much as a function call.
+JSON, STRING, BINARY, INT64, DOUBLE = map(int, (Type.JSON, Type.STRING, Type.BINARY, Type.INT64,
+                                                Type.DOUBLE))
 
 
 class Json:
@@ -32,20 +38,35 @@ Value = Union[str, bytes, int, float, bool, None, Mapping[str, Any], list[Any], 
               Json]
 
 
+def _json_of(value: Any) -> str:
+    """Does what _ENCODER.encode() does, with all its checks. Its wrappers around the encoder in C
+    take as long as encoding a small value."""
+    if _make_c_encoder is None:
+        return _ENCODER.encode(value)
+    containers: dict[int, object] = {}  # that are being encoded, to detect a cycle
+    encode = _make_c_encoder(containers, _ENCODER.default, encode_basestring, None, ": ", ", ",
+                             False, False, False)  # sort_keys, skipkeys, allow_nan
+    return "".join(encode(value, 0))
+
+
 def value_encode(value: Value) -> tuple[int, bytes]:
     """Returns a value's type and bytes. Raises Error INVALID_ARGUMENT for one that has none."""
     kind = type(value)
+    if type(value) is bytes:
+        return BINARY, value
     try:
-        if isinstance(value, str):
-            return Type.STRING, value.encode()
-        if kind is int:
-            return Type.INT64, _INT64.pack(value)
-        if kind is float:
-            return Type.DOUBLE, _DOUBLE.pack(value)
-        if isinstance(value, (bytes, bytearray, memoryview)):
-            return Type.BINARY, bytes(value)
-        data = value.value if isinstance(value, Json) else value
-        return Type.JSON, _json_of(data).encode()
+        if kind is not dict:
+            if isinstance(value, str):
+                return STRING, value.encode()
+            if kind is int:
+                return INT64, _INT64.pack(value)
+            if kind is float:
+                return DOUBLE, _DOUBLE.pack(value)
+            if isinstance(value, (bytes, bytearray, memoryview)):
+                return BINARY, bytes(value)
+            if isinstance(value, Json):
+                value = value.value
+        return JSON, _json_of(value).encode()
     except (TypeError, ValueError, struct.error, RecursionError) as why:
         raise Error(Code.INVALID_ARGUMENT, f"a value of the type {kind.__name__} can't be sent: "
                     f"{why}") from None
@@ -74,17 +95,32 @@ def value_as(value: Any, kind: int) -> tuple[int, bytes]:
                 f"can't hold {value!r}")
 
 
+def _json_decode(body: bytes) -> Any:
+    """Does what json.loads() does. That guesses the encoding and skips white space first, which
+    takes longer than parsing a small value, so it gets only the texts that need it."""
+    try:
+        text = body.decode()
+        value, end = _json_prefix_of(text)
+        if end == len(text):
+            return value
+    except ValueError:
+        pass
+    return json.loads(body)
+
+
 def value_decode(kind: int, body: bytes) -> Any:
     """Returns the Python value. One that is not of its type, or of a new type, stays bytes."""
+    if kind == BINARY:
+        return body
     try:
-        if kind == Type.STRING:
+        if kind == JSON:
+            return _json_decode(body)
+        if kind == STRING:
             return body.decode()
-        if kind == Type.INT64:
+        if kind == INT64:
             return _INT64.unpack(body)[0]
-        if kind == Type.DOUBLE:
+        if kind == DOUBLE:
             return _DOUBLE.unpack(body)[0]
-        if kind == Type.JSON:
-            return json.loads(body)
     except (ValueError, struct.error, RecursionError):
         pass
     return body
