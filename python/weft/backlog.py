@@ -12,7 +12,7 @@ slow slice nothing starts until the event loop has sent the responses and read a
    full window cannot deadlock it.
 3. When a connection ends, its requests are parked until the session resumes at the same node, and
    dropped if it does not. Its other messages are delivered at once, before the loss is reported.
-4. An async handler runs in a later turn of the loop than its call, and may block too. Its task
+4. An async handler may start in a later turn of the loop than its call, and may block too. Its task
    therefore checks again, and takes precedence over the queue."""
 
 from __future__ import annotations
@@ -28,18 +28,20 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from .credit import Window
 from .numbers import Kind
-from .wire import Message
+from .preemption import Usage, thread_usage, was_only_preempted
+from .wire import Message, new_tuple
 
 if TYPE_CHECKING:
     from .channel import Channel
 
 SLICE_S = 0.005  # as Python's thread switch interval; enough for a window of trivial handlers
 # After a slice this long, so many replies leave singly, or a fast handler's would wait while the
-# next one blocks. They are few, so that a process which was merely preempted soon batches again.
+# next one blocks. They are few, so that a process which has paused only once soon batches again.
 BLOCKED_S, EAGER_REPLIES = 0.012, 32
 READ_TURNS_MAX = 64  # asyncio reads 256 KiB in a turn, so these cover a default window
 WAKE_MAX = 64  # tasks per turn; if the first one blocks, the others have woken in vain
 WORK = frozenset({Kind.REQUEST, Kind.AUTHENTICATE})  # the messages that start a handler
+_REQUEST = int(Kind.REQUEST)
 
 
 class _Waiting(NamedTuple):
@@ -50,13 +52,20 @@ class _Waiting(NamedTuple):
     is_unconflated: bool
 
 
+def _clock_of(loop: asyncio.AbstractEventLoop) -> Callable[[], float]:
+    """Returns the loop's clock, without the cost of its wrapper. That of other loops, such as
+    uvloop, stands still while a callback runs."""
+    is_own = isinstance(loop, asyncio.BaseEventLoop) and (
+        getattr(loop.time, "__func__", None) is not asyncio.BaseEventLoop.time)
+    return loop.time if is_own else time.monotonic
+
+
 class Backlog:
     """The received messages of a session that wait. Calls grant() when credit may be due."""
 
     def __init__(self, window: Window, grant: Callable[[], None]) -> None:
         self._loop = loop = asyncio.get_running_loop()
-        # The clock of other loops, such as uvloop, stands still while a callback runs.
-        self.clock = loop.time if isinstance(loop, asyncio.BaseEventLoop) else time.monotonic
+        self.clock = _clock_of(loop)
         self.now = 0.0  # when may_start() last read the clock
         # The client's own work and log lines do not belong to the handler that scheduled them.
         self._soon = partial(loop.call_soon, context=copy_context())
@@ -68,8 +77,37 @@ class Backlog:
         self._tasks: dict[object, asyncio.Future[None]] = {}  # that wait to start, oldest first
         self._resumed = asyncio.Event()  # wakes the tasks whose connection had ended
         self._slice_began: float | None = None
+        self._usage: Usage = None  # when the slice began, unless the clock is simulated
         self._is_reading = False
         self._source: Channel | None = None  # of the last frame, until _read() has noticed it
+        self._deferred: list[Callable[[], None]] | None = None  # a list while a frame is read
+
+    # ---- the end of a turn ----
+
+    def defer(self, callback: Callable[[], None]) -> None:
+        """Calls back when the work at hand is done: in the loop's next turn, or at the end of the
+        frame that is being read if no other follows. That saves a lone request a turn."""
+        if self._deferred is None:
+            self._soon(callback)
+        else:
+            self._deferred.append(callback)
+
+    def begin_frame(self, channel: Channel) -> None:
+        """Notes that a frame has arrived. end_frame() must follow its messages."""
+        self._deferred = self._deferred or []
+        if self._is_reading:
+            self._source = channel
+
+    def end_frame(self, channel: Channel) -> None:
+        """Runs or schedules what the frame's messages have deferred."""
+        deferred, self._deferred = self._deferred, None
+        if deferred:
+            is_last = not (self.is_active or channel.is_receiving())
+            for callback in deferred:
+                if is_last:
+                    callback()
+                else:
+                    self._soon(callback)
 
     # ---- starting handlers ----
 
@@ -80,7 +118,8 @@ class Backlog:
         self.now = now = self.clock()
         if self._slice_began is None:
             self._slice_began = now
-            self._soon(self._end_slice, now)
+            self._usage = thread_usage() if self.clock is time.monotonic else None
+            self.defer(self._end_slice)
         elif now - self._slice_began > SLICE_S:
             self._begin_reading()
             return False
@@ -106,10 +145,10 @@ class Backlog:
             await self._resumed.wait()
             self._begin_reading()
 
-    def _end_slice(self, began: float) -> None:
-        self._slice_began = None
-        length = self.clock() - began
-        if length > BLOCKED_S:
+    def _end_slice(self) -> None:
+        assert self._slice_began is not None
+        length, self._slice_began = self.clock() - self._slice_began, None
+        if length > BLOCKED_S and not was_only_preempted(self._usage, BLOCKED_S):
             self.eager_replies = EAGER_REPLIES
         if length > SLICE_S:
             self._begin_reading()
@@ -120,11 +159,6 @@ class Backlog:
             # Scheduled callbacks run before the readers of their turn, so the first one is skipped.
             self._soon(self._soon, self._read, READ_TURNS_MAX)
             self._source = None
-
-    def received(self, channel: Channel) -> None:
-        """Notes that a frame has been read."""
-        if self._is_reading:
-            self._source = channel
 
     def _read(self, turns: int) -> None:
         """Yields to the loop until a turn has brought no frame, and none is incomplete."""
@@ -147,11 +181,13 @@ class Backlog:
                 if not woken.done():
                     woken.set_result(None)
             while self._waiting and not self._tasks and self.may_start():
-                channel = next(iter(self._waiting.values())).channel
-                if channel.is_open:
-                    self._deliver(self._waiting.popitem(last=False)[1])
+                key, waiting = self._waiting.popitem(False)
+                if waiting.channel.is_open:
+                    self._deliver(waiting)
                 else:
-                    self.park(channel)
+                    self._waiting[key] = waiting
+                    self._waiting.move_to_end(key, last=False)
+                    self.park(waiting.channel)
         finally:
             self.is_active = bool(self._waiting or self._tasks)
             if self.is_active and not self._is_reading:
@@ -159,20 +195,22 @@ class Backlog:
         self._grant()
 
     def _deliver(self, waiting: _Waiting) -> None:
-        self._window.release(waiting.size)
-        waiting.channel.deliver_late(waiting.message, waiting.read_at, waiting.is_unconflated)
+        channel, message, size, read_at, is_unconflated = waiting
+        self._window.release(size)
+        channel.deliver_late(message, read_at, is_unconflated)
 
     # ---- the queue ----
 
     def put(self, channel: Channel, message: Message) -> None:
         """Queues a message of the frame that the channel is reading."""
-        key: Hashable = channel, message.correlation
-        if message.kind != Kind.REQUEST or key in self._waiting or key in self._parked:
+        kind, _, correlation, fields, body = message
+        key: Hashable = channel, correlation
+        if kind != _REQUEST or key in self._waiting or (self._parked and key in self._parked):
             key = object()
-        size = len(message.fields) + len(message.body)
+        size = len(fields) + len(body)
         self._window.hold(size)
-        self._waiting[key] = _Waiting(channel, message, size, channel.read_at,
-                                      channel.is_unconflated)
+        self._waiting[key] = new_tuple(_Waiting, (channel, message, size, channel.read_at,
+                                                  channel.is_unconflated))
         self.is_active = True
 
     def cancel(self, work: tuple[Channel, int]) -> float | None:

@@ -13,8 +13,8 @@ from .backlog import SLICE_S, WORK, Backlog
 from .credit import Credit, Window
 from .link import Connection, Link, Unreachable
 from .numbers import Code, Kind
-from .outbox import Outbox
-from .wire import Message
+from .outbox import LargeMessage, Outbox
+from .wire import LARGE_BYTES, Message
 
 # These have no place in the order of callbacks, so they overtake the backlog.
 _URGENT = frozenset({Kind.CANCEL, Kind.STREAM_ACK, Kind.WELCOME, Kind.REFUSED, Kind.PONG, Kind.MOVE,
@@ -23,6 +23,7 @@ _URGENT = frozenset({Kind.CANCEL, Kind.STREAM_ACK, Kind.WELCOME, Kind.REFUSED, K
 _RESPONSE, _PING, _GRANT, _GOODBYE = map(int, (Kind.RESPONSE, Kind.PING, Kind.GRANT, Kind.GOODBYE))
 _PACKS = frozenset({Kind.REQUESTS, Kind.RESPONSES})
 _UNNUMBERED_MAX = _GOODBYE
+_header_of = wire.HEADER.pack
 BATCH_S = 0.0002  # shorter jobs share a frame, which would cost more than they do
 
 
@@ -51,7 +52,6 @@ class Channel:
         self._urgent: list[bytes] = []  # frames of the connection that it could not take yet
         self._goodbye = b""  # the frame that follows the outbox
         self.is_flushing = False  # flush() is scheduled
-        self._is_grant_postponed = False
         self._backlog = backlog
         self._flushed_at = self._job_began = 0.0
 
@@ -97,11 +97,16 @@ class Channel:
     def say(self, kind: int, fields: bytes = b"", body: bytes = b"", number: int = 0,
             flags: int = 0) -> None:
         """Queues a numbered message. All that is said in one turn of the loop shares a frame."""
-        self.outbox.put(wire.HEADER.pack(kind, flags, len(fields), len(body), number) + fields +
-                        body)
+        head = _header_of(kind, flags, len(fields), len(body), number) + fields
+        if len(body) < LARGE_BYTES:
+            self.outbox.put(head + body)
+        else:
+            message = LargeMessage(head)
+            message.body = bytes(body)
+            self.outbox.put(message)
         if not self.is_flushing:
             self.is_flushing = True
-            self.loop.call_soon(self.flush)
+            self._backlog.defer(self.flush)
 
     def reply(self, kind: int, fields: bytes, body: bytes, number: int) -> None:
         """Queues a response or decision. Further handlers may block the loop before its turn ends,
@@ -123,14 +128,20 @@ class Channel:
         return now
 
     def flush(self) -> None:
-        """Sends what waits."""
-        self.is_flushing, self._flushed_at = False, self._backlog.clock()
-        self._flush_urgent()
-        if self.is_open:
-            self.outbox.flush(self._link.send)
-            if self._goodbye and not self.outbox.bytes and self._link.send(self._goodbye):
-                self._goodbye = b""
-            self.grant()
+        """Sends what waits. A GRANT that is due shares the last frame."""
+        self.is_flushing = False
+        if self.outbox.bytes:
+            self._flushed_at = self._backlog.clock()
+        if self._urgent:
+            self._flush_urgent()
+        if not self.is_open:
+            return
+        grant = b"" if self._urgent else self._take_grant()
+        if not self.outbox.flush(self._link.send, grant) and grant:
+            self._send_urgent(grant)
+        if self._goodbye and not self.outbox.bytes and self._link.send(self._goodbye):
+            self._goodbye = b""
+        self.grant()  # if it was withheld until now
 
     def part(self, **fields: Any) -> None:
         """Sends GOODBYE after all that waits, because the node reads nothing behind it."""
@@ -141,7 +152,10 @@ class Channel:
     def tell(self, kind: int, schema: str = "", correlation: int = 0, **fields: Any) -> None:
         """Sends a message that belongs to the connection, not to the session, at once."""
         encoded = wire.encode(schema, fields) if schema else b""
-        self._urgent.append(wire.ENVELOPE + wire.message(kind, encoded, b"", correlation))
+        self._send_urgent(wire.message(kind, encoded, b"", correlation))
+
+    def _send_urgent(self, message: bytes) -> None:
+        self._urgent.append(wire.ENVELOPE + message)
         self._flush_urgent()
 
     def _flush_urgent(self) -> None:
@@ -153,64 +167,47 @@ class Channel:
         return self._link.has_moved()
 
     def is_receiving(self) -> bool:
-        """Whether a part of a frame has been read."""
+        """Whether another frame, or a part of one, has arrived."""
         return self._link.is_receiving()
 
-    def grant(self, frame: bytearray | None = None) -> None:
-        """Sends GRANT if one is due, or adds it to a frame. Responses are never refused, so it is
-        withheld while many of them wait to be sent."""
-        window = self.credit.window
-        if not self.is_open or self.outbox.answer_bytes > window.bytes_max:
-            return
+    def grant(self) -> None:
+        """Sends GRANT at once if one is due."""
+        if self.credit.may_be_due() and (grant := self._take_grant()):
+            self._send_urgent(grant)
+
+    def _take_grant(self) -> bytes:
+        """Returns a GRANT if one is due, which the caller must send. Responses are never refused,
+        so it is withheld while many of them wait to be sent."""
+        credit, window = self.credit, self.credit.window
+        if not (credit.may_be_due() and self.is_open and
+                self.outbox.answer_bytes <= window.bytes_max):
+            return b""
         # Extra credit for answers would only lengthen the backlog, behind which they wait.
-        grant = self.credit.grant(not self._backlog.is_active and
-                                  (bool(self.calls) or window.awaits_stream()))
+        grant = credit.grant(not self._backlog.is_active and
+                             (bool(self.calls) or window.awaits_stream()))
         if grant is None:
-            return
-        fields = {"received_seq": self.credit.received, "messages_limit": grant[0],
-                  "bytes_limit": grant[1]}
-        if frame is None:
-            self.tell(Kind.GRANT, "client_grant", 0, **fields)
-        else:
-            frame += wire.message(Kind.GRANT, wire.encode("client_grant", fields))
-
-    def postpone_grant(self) -> None:
-        """Holds the current frame's GRANT back for one turn of the loop, for flush_with_grant()."""
-        if not self._is_grant_postponed:
-            self._is_grant_postponed = True
-            self.loop.call_soon(self._grant_postponed)
-
-    def _grant_postponed(self) -> None:
-        self._is_grant_postponed = False
-        self.grant()
-
-    def flush_with_grant(self) -> None:
-        """Sends what waits, in one frame with a GRANT that is due. A stream's large piece makes
-        both GRANT and STREAM_ACK due, and a second frame would cost more than the piece."""
-        if self.is_open and not self._urgent:
-            self.outbox.flush(self._send_with_grant)
-
-    def _send_with_grant(self, frame: bytes) -> bool:
-        self.grant(grant := bytearray())
-        if self._link.send(frame + grant):
-            return True
-        if grant:
-            self._urgent.append(wire.ENVELOPE + grant)
-        return False
+            return b""
+        return wire.message(_GRANT, wire.encode("client_grant", {
+            "received_seq": credit.received, "messages_limit": grant[0], "bytes_limit": grant[1]}))
 
     # ---- receiving ----
 
     def _frame(self, frame: wire.Frame) -> None:
         backlog = self._backlog
         self.heard, self.read_at = self.loop.time(), backlog.clock()
-        self.is_unconflated = False
-        backlog.received(self)
+        self.is_unconflated, calls = False, len(self.calls)
+        backlog.begin_frame(self)
         try:
             self._dispatch(self._unpack(frame))
         except wire.Malformed as why:
             self._malformed(why)
-        if not self._is_grant_postponed:
-            self.grant()
+        finally:
+            backlog.end_frame(self)
+        # This flush follows the tasks that the frame has woken. Their next calls thus leave in the
+        # same turn of the loop, and GRANT shares their frame.
+        if not self.is_flushing and (len(self.calls) < calls or self.credit.may_be_due()):
+            self.is_flushing = True
+            backlog.defer(self.flush)
 
     def _unpack(self, frame: wire.Frame) -> Iterator[Message]:
         """Yields the messages of a frame, with those of its packs, and counts them."""

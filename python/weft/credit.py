@@ -67,22 +67,31 @@ class Credit:
     def __init__(self, window: Window) -> None:
         self.window = window
         self.received = 0
-        self._restart()
+        self._restart(0, 0)
 
-    def _restart(self) -> None:
+    def _restart(self, messages: int, size: int) -> None:
+        """Notes a grant."""
         self._receipt = self.received
         self._bytes = 0  # received since the last grant
-        self._messages_left = self._bytes_left = 0  # of the last grant
+        self._messages_left, self._bytes_left = messages, size  # of the last grant
+        # Until so much has been received, no grant can be due, whatever the window's state.
+        self._quiet_until = self.received + min(
+            RECEIPT_MESSAGES, messages - max(self.window.messages_max, MORE_MESSAGES) // 2)
+        self._quiet_bytes = min(RECEIPT_BYTES, size - max(self.window.bytes_max, MORE_BYTES) // 2)
 
     def begin(self, received: int) -> None:
         """Begins on a new connection: so many messages were received."""
         self.received = received
-        self._restart()
+        self._restart(0, 0)
 
     def took(self, size: int) -> None:
         """Counts a message that came."""
         self.received += 1
         self._bytes += size
+
+    def may_be_due(self) -> bool:
+        """Returns False if grant() would certainly return None, which is cheaper to find out."""
+        return self.received >= self._quiet_until or self._bytes >= self._quiet_bytes
 
     def grant(self, has_calls: bool) -> tuple[int, int] | None:
         """Returns how many messages and bytes the node may send from here on, if it is to be told.
@@ -99,8 +108,7 @@ class Credit:
                 not _is_due(messages, self._messages_left - fresh, step) and \
                 not _is_due(size, self._bytes_left - self._bytes, step_bytes):
             return None
-        self._restart()
-        self._messages_left, self._bytes_left = messages, size
+        self._restart(messages, size)
         return messages, size
 
 

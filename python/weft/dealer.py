@@ -25,6 +25,7 @@ import zmq
 from . import ownership
 from .link import (FRAME_BYTES_MAX, KEEPALIVE_COUNT, KEEPALIVE_IDLE_S, KEEPALIVE_PAUSE_S,
                    RETRANSMIT_MS, Link, NoSocket, Unreachable)
+from .wire import LARGE_BYTES, Frame
 
 FRAMES_A_TURN = 64  # then other callbacks of the loop have their turn
 HIGH_WATER = 64  # frames of 256 KiB: 16 MiB on the way are enough
@@ -36,6 +37,7 @@ Keys = tuple[bytes, bytes, bytes]  # own public, own secret, the server's public
 
 # pyzmq's own names are flags, with which each & makes an object.
 _IN, _OUT, _NOBLOCK = int(zmq.POLLIN), int(zmq.POLLOUT), int(zmq.NOBLOCK)
+_UNKNOWN = -1  # in the place of a socket's events
 
 _OPTIONS = {
     zmq.LINGER: 0, zmq.IPV6: 1, zmq.RECONNECT_IVL: NEVER_MS, zmq.SNDHWM: HIGH_WATER,
@@ -74,6 +76,9 @@ class Dealer(Link):
         self._dialed: asyncio.Future[None] | None = None
         self._end = 0  # the monitor's event that ended the connection
         self._is_full = False
+        # Only within _turn(): the socket's events, if it was asked since the current frame came.
+        self._events: int | None = None
+        self._expects_large = False  # the last frame was
         self._reader_context = copy_context()  # so that reading does not inherit that of a sender
         self.is_transferable = True  # while it has no socket
         self._ownership = ownership.register(self)
@@ -125,9 +130,18 @@ class Dealer(Link):
             self._socket.send(frame, _NOBLOCK)
         except zmq.Again:
             self._is_full = True
-        if self._is_full or self._ask(zmq.EVENTS) & _IN:
+        events = self._ask(zmq.EVENTS)
+        if self._events is not None:
+            self._events = events
+        elif events & _IN or self._is_full:
             self._loop.call_soon(self._turn, context=self._reader_context)
         return not self._is_full
+
+    def is_receiving(self) -> bool:
+        if self._events is None or self._socket is None:  # asking would use up an event unnoticed
+            return False
+        self._events = self._ask(zmq.EVENTS)
+        return bool(self._events & _IN)
 
     def close(self, linger_ms: int = 0) -> None:
         if self._socket is not None:
@@ -167,22 +181,41 @@ class Dealer(Link):
 
     def _turn(self) -> None:
         """Reads what has come, and notices what became of the connection."""
-        events = 0
-        for _ in range(FRAMES_A_TURN):
-            if self._socket is None:
+        events = _IN  # a frame is the usual reason, and asking first would cost a system call
+        try:
+            for _ in range(FRAMES_A_TURN):
+                if self._socket is None:
+                    return
+                self._events = _UNKNOWN
+                if (frame := self._receive(self._socket)) is not None:
+                    self._on_frame(frame)
+                if self._socket is None:
+                    return
+                events = self._ask(zmq.EVENTS) if self._events == _UNKNOWN else self._events
+                if not events & _IN:
+                    break
+            else:
+                self._loop.call_soon(self._turn)
                 return
-            events = self._ask(zmq.EVENTS)
-            if not events & _IN:
-                break
-            self._on_frame(self._socket.recv(_NOBLOCK))
-        else:
-            self._loop.call_soon(self._turn)
-            return
+        finally:
+            self._events = None
         if self._end:
             self._ended()
         elif events & _OUT and self._is_full:
             self._is_full = False
             self._on_room()
+
+    def _receive(self, socket: zmq.Socket[bytes]) -> Frame | None:
+        """Takes a frame, if there is one. A large frame is not copied. Its size shows only
+        afterwards, so that of the last one decides."""
+        try:
+            frame: Frame = socket.recv(_NOBLOCK, not self._expects_large)
+        except zmq.Again:
+            return None
+        if self._expects_large:
+            frame = memoryview(frame)  # pyzmq's own `buffer` would form a reference cycle
+        self._expects_large = len(frame) >= LARGE_BYTES
+        return frame if self._expects_large else bytes(frame)
 
     def _ended(self) -> None:
         if self._dialed is None:

@@ -15,6 +15,7 @@ from types import CoroutineType
 from typing import TYPE_CHECKING, Any
 
 from .channel import Channel
+from .eager import start_task
 from .nested import Parent
 from .session import SWEEP_S, Session
 from .slots import Slots
@@ -40,7 +41,8 @@ class Job:
     slots: Slots | None = None  # of which it needs one
     parent: Parent | None = None  # of the requests that its handler makes
     fields: bytes = b""  # of its request, as they came
-    task: asyncio.Task[None] | None = None
+    task: asyncio.Task[None] | None = None  # None during an eager first step
+    is_tracked: bool = False  # see Jobs._track()
     is_queued: bool = False  # it waits for a slot, or for its turn
     cancelled_at: float = math.inf
     # Of a request:
@@ -50,6 +52,12 @@ class Job:
     is_resumed: bool = False  # it is older than the present connection
     is_uncounted: bool = False  # by the present node: see occupancy.py
     producer: Producer | None = None  # if its handler has returned a stream
+
+    def cancel_task(self) -> None:
+        """Cancels its task. This must be scheduled, so that it follows the task's first step:
+        before that, the task would skip its cleanup, and during it, `task` is not set."""
+        if self.task is not None:
+            self.task.cancel()
 
     def is_waiting(self) -> bool:
         """Returns whether it needs a slot, and its handler has not been called."""
@@ -68,19 +76,29 @@ class Jobs(dict[Work, Job]):
         self._is_sweeping = False
 
     def start(self, job: Job, run: Coroutine[Any, Any, None]) -> None:
-        """Creates the job's task, which must ask may_begin(), and finally call end()."""
-        session = self._session
+        """Starts the job's task, which must ask may_begin(), and finally call end(). It may have
+        ended when this returns."""
         self[job.work] = job
-        job.task = session.loop.create_task(run)
+        has_place = job.size is not None
+        if job.slots is not None or self.answers_all:
+            self._track(job, has_place)
+        job.task = start_task(self._session.loop, run)
+        if not (job.is_tracked or job.task.done()):
+            self._track(job, has_place)
+
+    def _track(self, job: Job, has_place: bool) -> None:
+        """Counts a job against the window, and watches its deadline and its answer. Most jobs end
+        in their first step, and need none of that."""
+        job.is_tracked = True
         if self.answers_all:
             self._unanswered.add(job)
         if job.size is not None:
-            session.window.hold(job.size)
-        if job.size is not None or self.answers_all:
+            self._session.window.hold(job.size)
+        if has_place or self.answers_all:
             self._holding.add(job)
             if not self._is_sweeping:
                 self._is_sweeping = True
-                session.call_later(SWEEP_S, self._sweep)
+                self._session.call_later(SWEEP_S, self._sweep)
 
     def skip(self, work: Work, deadline: float = math.inf, read_at: float | None = None) -> None:
         """Drops work that has expired or was cancelled before it had a job."""
@@ -91,6 +109,8 @@ class Jobs(dict[Work, Job]):
 
     def may_begin(self, job: Job, result: Awaitable[Any]) -> bool:
         """Returns whether the handler may run now. If not, the task must await wait_to_begin()."""
+        if job.task is None and job.slots is None:  # an eager start, which was just admitted
+            return True
         if not isinstance(result, CoroutineType):  # a future, whose work has begun
             return True
         return job.slots is None and self._backlog.may_start_task() and self._is_live(job)
@@ -138,6 +158,8 @@ class Jobs(dict[Work, Job]):
         """Forgets a job, and frees its slot and its place in the window."""
         if self.get(job.work) is job:
             del self[job.work]
+        if not job.is_tracked:
+            return
         self._holding.discard(job)
         if job.is_uncounted and job.slots is not None:
             job.slots.report()
@@ -148,12 +170,9 @@ class Jobs(dict[Work, Job]):
         self._leave_window(job)
 
     def _leave_window(self, job: Job) -> None:
-        if job.size is not None:
-            size, job.size = job.size, None
-            session = self._session
-            session.window.release(size)
-            if session.former is not None or not session.here.is_flushing:  # a flush grants too
-                session.grant()
+        size, job.size = job.size, None
+        if size is not None and job.is_tracked:
+            self._session.release(size)
 
     def _settle(self, job: Job) -> None:
         """Answers work that has no result, unless that is done or impossible."""
@@ -169,9 +188,9 @@ class Jobs(dict[Work, Job]):
     def cancel(self, work: Work) -> None:
         """Cancels a job, if there is one."""
         job = self.pop(work, None)
-        if job is not None and job.task is not None:
+        if job is not None:
             job.cancelled_at = self._backlog.clock()
-            self._session.cancel(job.task)
+            self._session.loop.call_soon(job.cancel_task)
             if job.parent is not None:  # second, so that the handler sees its own cancellation
                 job.parent.cancel()
             if job.is_resumed and job.slots is not None:

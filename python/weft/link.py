@@ -9,6 +9,8 @@ import socket
 import struct
 from collections.abc import Callable
 
+from .wire import Frame
+
 FRAME_BYTES_MAX = 17 * 1024 * 1024 + 64  # 64: what encryption adds
 RETRANSMIT_MS = 30000  # until a vanished host is noticed while frames wait for it
 KEEPALIVE_IDLE_S, KEEPALIVE_PAUSE_S, KEEPALIVE_COUNT = 15, 5, 3
@@ -40,14 +42,14 @@ class Link:
     """One connection. Calls on_frame for each frame, on_room when it can take frames again after it
     could not, and on_lost(why) once if the connection ends by itself. `why` can be empty."""
 
-    def __init__(self, on_frame: Callable[[bytes], None], on_room: Callable[[], None],
+    def __init__(self, on_frame: Callable[[Frame], None], on_room: Callable[[], None],
                  on_lost: Callable[[str], None]) -> None:
         self._loop = asyncio.get_running_loop()
         self._on_frame, self._on_room, self._on_lost = on_frame, on_room, on_lost
         self._descriptor = -1  # of the TCP connection
         self._moved = 0, 0  # bytes that TCP has received, and that the other host has taken
 
-    def bind(self, on_frame: Callable[[bytes], None], on_room: Callable[[], None],
+    def bind(self, on_frame: Callable[[Frame], None], on_room: Callable[[], None],
              on_lost: Callable[[str], None]) -> None:
         """Replaces the callbacks."""
         self._on_frame, self._on_room, self._on_lost = on_frame, on_room, on_lost
@@ -60,7 +62,7 @@ class Link:
         return False
 
     def is_receiving(self) -> bool:
-        """Whether a part of a frame has been read."""
+        """Whether a frame or a part of one has arrived, other than that of on_frame."""
         return False
 
     def has_moved(self) -> bool:
@@ -82,7 +84,7 @@ class Link:
 
 
 # Makes a link with its three callbacks.
-NewLink = Callable[[Callable[[bytes], None], Callable[[], None], Callable[[str], None]], Link]
+NewLink = Callable[[Callable[[Frame], None], Callable[[], None], Callable[[str], None]], Link]
 
 
 class Connection:

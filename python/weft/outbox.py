@@ -22,6 +22,23 @@ _ANSWERS = frozenset({Kind.RESPONSE, Kind.STREAM_DATA, Kind.DECISION})
 _ENDS = frozenset({Kind.UNREGISTER, Kind.UNSUBSCRIBE, Kind.UNLISTEN})
 
 
+class LargeMessage(bytes):
+    """The header and fields of a message. Its body stays apart until it is copied into a frame, but
+    len() includes it."""
+
+    body: bytes
+
+    def __len__(self) -> int:
+        return super().__len__() + len(self.body)
+
+
+def _frame_of(messages: list[bytes], trailer: bytes) -> bytes:
+    if LargeMessage in map(type, messages):
+        messages = [part for message in messages for part in
+                    ((message, message.body) if isinstance(message, LargeMessage) else (message,))]
+    return b"".join([ENVELOPE, *messages, trailer])
+
+
 def number_of(message: bytes) -> int:
     """The correlation of an encoded message."""
     return int.from_bytes(message[CORRELATION], "little")
@@ -50,24 +67,35 @@ class Outbox:
         if message[0] in _ANSWERS:
             self.answer_bytes += len(message)
 
-    def flush(self, send: Callable[[bytes], bool]) -> None:
-        """Sends what waits, in as few frames as possible, until send() returns False."""
-        self._sift()
+    def flush(self, send: Callable[[bytes], bool], trailer: bytes = b"") -> bool:
+        """Sends what waits, in as few frames as possible, until send() returns False. Returns
+        whether the trailer, an unnumbered message, has been sent at the end of the last frame."""
+        if self._ended:
+            self._sift()
+        has_trailer = False
         while self._waiting:
-            count, size = 1, len(self._waiting[0])
-            while count < len(self._waiting) and size + len(self._waiting[count]) <= FRAME_BYTES:
-                size += len(self._waiting[count])
-                count += 1
-            frame = self._waiting[:count]
-            if not send(ENVELOPE + b"".join(frame)):
-                return
+            messages, size = self._next_frame()
+            has_trailer = size == self.bytes <= FRAME_BYTES
+            if not send(_frame_of(messages, trailer if has_trailer else b"")):
+                return False
             self.bytes -= size
-            self.answer_bytes = self.answer_bytes - _answer_bytes(frame) if self.bytes else 0
-            del self._waiting[:count]
+            self.answer_bytes = self.answer_bytes - _answer_bytes(messages) if self.bytes else 0
             if self.keeps_sent:
-                self._sent.extend(frame)
-
+                self._sent.extend(messages)
+            del self._waiting[:len(messages)]
         self._ended.clear()
+        return has_trailer
+
+    def _next_frame(self) -> tuple[list[bytes], int]:
+        """Returns the oldest messages that fit into a frame, and their size."""
+        waiting = self._waiting
+        if self.bytes <= FRAME_BYTES:
+            return waiting, self.bytes
+        count, size = 1, len(waiting[0])
+        while count < len(waiting) and size + len(waiting[count]) <= FRAME_BYTES:
+            size += len(waiting[count])
+            count += 1
+        return waiting[:count], size
 
     def end(self, number: int) -> None:
         """Notes that nobody waits for the answer to a call: it is not sent any more."""
@@ -99,9 +127,13 @@ class Outbox:
 
     def acknowledge(self, received: int) -> None:
         """Forgets the first `received` messages of the session."""
-        while self._sent and self._sent_before < received:
-            self._sent.popleft()
-            self._sent_before += 1
+        count = max(min(received - self._sent_before, len(self._sent)), 0)
+        self._sent_before += count
+        if count == len(self._sent):
+            self._sent.clear()
+        else:
+            for _ in range(count):
+                self._sent.popleft()
 
     def rewind(self, received: int) -> None:
         """Lets those wait again that the node has not received."""

@@ -103,7 +103,7 @@ class Producer:
 
     def __init__(self, producers: Producers, job: Job, path: str, headers: EncodeHeaders,
                  is_async: bool) -> None:
-        fields = wire.decode_known("request", job.fields)
+        fields = wire.decode("request", job.fields)
         if not fields.get("window"):
             raise StreamFailure(f"the handler of {path} streams its response; call it with "
                                 "stream() instead of request()")

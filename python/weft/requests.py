@@ -10,8 +10,8 @@ from contextlib import AbstractContextManager, nullcontext
 from contextvars import Context, copy_context
 from dataclasses import dataclass, field
 from functools import lru_cache, partial
-from types import EllipsisType
-from typing import Any
+from types import CoroutineType, EllipsisType
+from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
 
 from . import wire
@@ -45,6 +45,7 @@ _PLAIN = {str, bytes, int, float, bool, dict, list, type(None)}  # isawaitable()
 _NOT_SERVED = {Code.NO_HANDLER, Code.UNHANDLED, Code.OFFLINE, Code.CLUSTER_ROUTING}
 _MICROSECONDS_MAX = 2 ** 32 - 1
 _SHARE_WHOLE = 10000  # the wire has hundredths of a percent
+_REQUEST, _RESPONSE = int(Kind.REQUEST), int(Kind.RESPONSE)  # looking up an enum's member is slow
 _RUN_TAG, _WAIT_TAG = 15, 16  # the last fields of a response
 
 
@@ -168,8 +169,37 @@ def _adopted(parent: Parent | None, channel: Channel, number: int) -> AbstractCo
     return nullcontext() if parent is None else parent.adopt(channel, number)
 
 
-# Without a key or headers, a program sends the same fields again and again.
-_plain_request_fields = lru_cache(maxsize=1024)(_request_fields)
+@lru_cache(maxsize=1024)
+def _fields_after_path(kind: int, timeout: float, is_idempotent: bool, to: SessionId | None
+                       ) -> bytes:
+    """Without a key or headers, a program sends the same fields again and again, except for the
+    path, which may contain an ID."""
+    return wire.without_path(_request_fields("any", kind, timeout, is_idempotent, to))
+
+
+class _Envelope(NamedTuple):
+    """The fields of an incoming request, other than its path."""
+
+    type: int
+    sender: SessionId
+    timeout: float
+    is_direct: bool
+    properties: dict[str, str]
+    affinity: str
+    headers: tuple[Header, ...]
+    may_hand_back: bool
+
+
+@lru_cache(maxsize=1024)
+def _envelope_of(fields_after_path: bytes) -> _Envelope:
+    """Decodes them. Raises Malformed."""
+    fields = wire.decode("request", wire.path_field(b"") + fields_after_path)
+    return _Envelope(
+        fields["type"], fields.get("sender", NOBODY), fields.get("timeout_ms", 0) / 1000,
+        "to" in fields,
+        wire.properties_decode(fields["properties"]) if "properties" in fields else {},
+        fields.get("affinity_used", ""), headers_of(fields), "may_hand_back" in fields)
+
 
 _OK_FIELDS = {kind.value: wire.encode("response", {"outcome": Code.OK, "type": kind})
               for kind in Type}
@@ -285,7 +315,7 @@ class Requests:
               is_idempotent: bool, wait: Duration, affinity: str | None, headers: Headers,
               option: ParentOption) -> Awaitable[Message]:
         """Encodes a request, and returns the coroutine that sends it and returns its answer."""
-        timeout = seconds(timeout) or self._session.options.timeout
+        timeout = (0 if timeout == 0 else seconds(timeout)) or self._session.options.timeout
         kind, body = value_encode(value)
         parent = _parent_of(option)
         if wait or parent is not None:
@@ -296,10 +326,11 @@ class Requests:
             attempt = partial(self._attempt, encode, body, timeout, parent)
             return self._send_until_served(attempt, seconds(wait), parent)
         if affinity is None and not headers:
-            fields = _plain_request_fields(path, kind, timeout, is_idempotent, to)
+            fields = (wire.path_field(normal_path(path).encode()) +
+                      _fields_after_path(kind, timeout, is_idempotent, to))
         else:
             fields = _request_fields(path, kind, timeout, is_idempotent, to, affinity, headers)
-        return self._session.call(Kind.REQUEST, fields, body, timeout)
+        return self._session.call(_REQUEST, fields, body, timeout)
 
     async def _send_until_served(self, attempt: Callable[[], Awaitable[Message]], wait: float,
                                  parent: Parent | None) -> Message:
@@ -552,32 +583,28 @@ class Requests:
     def _requested(self, channel: Channel, message: Message) -> None:
         work = channel, message.correlation
         try:
-            fields = wire.decode_known("request", message.fields)
-            request = Request(
-                fields["path"], value_decode(fields["type"], message.body), fields["type"],
-                fields.get("sender", NOBODY), fields.get("timeout_ms", 0) / 1000, "to" in fields,
-                wire.properties_decode(fields["properties"]) if "properties" in fields else {},
-                fields.get("affinity_used", ""),
-                headers_decode(fields["headers"]) if "headers" in fields else ())
+            path, rest = wire.split_path(message.fields)
+            kind, sender, timeout, is_direct, properties, affinity, headers, may_hand_back = \
+                _envelope_of(rest)
         except wire.Malformed as why:
             self._respond(work, Code.REJECTED, f"the client can't read the request: {why}")
             return
-        deadline = math.inf
-        if request.timeout:
-            deadline = channel.read_at + request.timeout
-            request.timeout -= self._session.backlog.now - channel.read_at
-            if request.timeout <= 0:  # the node reports the timeout
+        deadline, backlog = math.inf, self._session.backlog
+        if timeout:
+            deadline = channel.read_at + timeout
+            timeout -= backlog.now - channel.read_at
+            if timeout <= 0:  # the node reports the timeout
                 self._at_work.skip(work, deadline, channel.read_at)
                 return
-        handler = self._find_handler(TO_SESSION if request.is_direct else TO_PATH, request.path,
-                                     request.is_direct)
-        may_hand_back = "may_hand_back" in fields
+        handler = self._find_handler(TO_SESSION if is_direct else TO_PATH, path, is_direct)
         if may_hand_back and (handler is None or _is_unwanted(handler, channel.read_at)):
             _hand_back(work)
         elif handler is None:
             self._respond(work, Code.REJECTED, "the path is not served any more")
         else:
-            request._as_parent = parent = Parent(work, deadline, self._session.backlog.clock)
+            parent = Parent(work, deadline, backlog.clock)
+            request = Request(path, value_decode(kind, message.body), kind, sender, timeout,
+                              is_direct, properties.copy(), affinity, headers, None, parent)
             handler.context.copy().run(self._start, handler, request, parent, message,
                                        may_hand_back)
 
@@ -588,7 +615,8 @@ class Requests:
         PARENT.set(parent)
         try:
             answer = handler.call(request)
-            if type(answer) in _PLAIN or not inspect.isawaitable(answer):
+            if type(answer) is not CoroutineType and (type(answer) in _PLAIN or
+                                                      not inspect.isawaitable(answer)):
                 if type(answer) in _PLAIN or not is_stream(answer):
                     parent.is_open = False
                     self._answer(work, request, answer)
@@ -613,7 +641,7 @@ class Requests:
         jobs = self._at_work
         try:
             if jobs.may_begin(job, answer) or await jobs.wait_to_begin(job, answer):
-                if job.deadline < math.inf:
+                if job.task is not None and job.deadline < math.inf:  # it starts late
                     request.timeout = max(job.deadline - self._session.backlog.now, 0)
                 value = await answer
                 if type(value) not in _PLAIN and is_stream(value):
@@ -669,7 +697,7 @@ class Requests:
             fields = wire.encode("response", {"outcome": Code.OK, "type": kind,
                                               "headers": self._response_headers(request, body)})
         self._session.check_size(len(body) + TEXT_BYTES)
-        work[0].reply(Kind.RESPONSE, fields + times, body, work[1])
+        work[0].reply(_RESPONSE, fields + times, body, work[1])
 
     def _response_headers(self, request: Request, body: bytes = b"") -> bytes:
         """Encodes them. Raises Error if they are invalid, or too large together with the body."""

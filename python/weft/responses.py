@@ -12,6 +12,7 @@ from .numbers import Code, Kind
 from .wire import Message
 
 TEXT_BYTES = 1024  # of a failure's text; every answer leaves so much room for its fields
+_RESPONSE, _OK = int(Kind.RESPONSE), int(Code.OK)  # looking up a member of an enum is slow
 
 
 def headers_of(fields: Mapping[str, Any]) -> tuple[Header, ...]:
@@ -21,10 +22,10 @@ def headers_of(fields: Mapping[str, Any]) -> tuple[Header, ...]:
 
 def success_of(answer: Message) -> Mapping[str, Any]:
     """Returns the fields of a response with the outcome OK. Raises Error for any other answer."""
-    if answer.kind != Kind.RESPONSE:
+    if answer.kind != _RESPONSE:
         raise error_of(answer)
     fields = wire.decode_known("response", answer.fields)
-    if fields["outcome"] != Code.OK:
+    if fields["outcome"] != _OK:
         error = Error(fields["outcome"], fields.get("message", ""))
         error.headers, error.app_code = headers_of(fields), fields.get("app_code")
         raise error

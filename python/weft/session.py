@@ -66,6 +66,7 @@ _TRANSIENT = {Code.NOT_READY, Code.LIMIT_REACHED, Code.OVERLOADED, Code.CLUSTER_
 _UNSUBSCRIBE = frozenset({Kind.UNSUBSCRIBE})
 _CALLS = _UNSUBSCRIBE | {Kind.REQUEST, Kind.CANCEL, Kind.COMMAND, Kind.SET, Kind.REMOVE,
                          Kind.FETCH, Kind.KEEP, Kind.REAUTHENTICATE, Kind.EMIT}
+_HEADER_BYTES = wire.HEADER.size
 
 _OTHER_LOOP = ("the client belongs to another event loop: make one for each, or call "
                "asyncio.run_coroutine_threadsafe(.., loop)")
@@ -177,7 +178,8 @@ class Session:
         if outbox.bytes - outbox.answer_bytes + waiting > self.options.queue_bytes:
             raise Error(Code.OVERLOADED, f"more than {self.options.queue_bytes} bytes wait to be "
                         "sent (queue_bytes in the options)")
-        self.check_size(size)
+        if size > self.message_bytes_max - _HEADER_BYTES:
+            self.check_size(size)
 
     def check_loop(self) -> None:
         """Raises Error in another event loop. Calls use it if they change state or wait before they
@@ -187,7 +189,7 @@ class Session:
 
     def check_size(self, size: int) -> None:
         """Raises Error if the node would not accept a message of so many bytes."""
-        if size + wire.HEADER.size > self.message_bytes_max:
+        if size + _HEADER_BYTES > self.message_bytes_max:
             raise Error(Code.LIMIT_REACHED, f"the message has {size} bytes; the limit is "
                         f"{self.message_bytes_max}")
 
@@ -208,8 +210,6 @@ class Session:
         channel.say(kind, fields, body, number, wire.WANTS_ANSWER)
         if self._sweeper is None:
             self._sweeper = self.loop.call_later(SWEEP_S, self._sweep)
-        if self.window.held:
-            channel.grant()
         return number, future
 
     async def call(self, kind: int, fields: bytes, body: bytes, timeout: float,
@@ -327,7 +327,8 @@ class Session:
 
     def grant(self) -> None:
         """Sends the credit that is due."""
-        self.here.grant()
+        if not self.here.is_flushing:  # a flush grants too
+            self.here.grant()
         if self.former is not None:
             self.former.grant()
 

@@ -134,7 +134,7 @@ class Reader:
             self._acknowledged = self._opened
             fields = wire.encode("stream_ack", {"consumed": self._opened})
             self._channel.say(Kind.STREAM_ACK, fields, number=self._number)
-            self._channel.flush_with_grant()
+            self._channel.flush()
 
     async def _wait(self) -> None:
         self.start()
@@ -263,8 +263,6 @@ class Reader:
             self._received += len(message.body) + wire.STREAM_MESSAGE_BYTES
             self._messages.append((fields["type"], message.body))
             self._wake()
-            if self._waiters and 2 * (self._received - self._acknowledged) >= self._window:
-                self._channel.postpone_grant()
 
     def _fail(self, why: Error) -> None:
         if self._answer is not None and not self._answer.done():

@@ -22,6 +22,7 @@ from . import ownership
 from .link import (FRAME_BYTES_MAX, KEEPALIVE_COUNT, KEEPALIVE_IDLE_S, KEEPALIVE_PAUSE_S,
                    RETRANSMIT_MS, Link, NoSocket, Unreachable)
 from .servers import DEFAULT_PATH, DEFAULT_PORTS, Address
+from .wire import LARGE_BYTES, Frame
 
 PROTOCOL = "weft.1"
 HEAD_BYTES_MAX = 16 * 1024  # of the answer to GET
@@ -30,6 +31,11 @@ UNSENT_BYTES = 256 * 1024  # as one frame of many messages has; then others wait
 CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG = 0, 1, 2, 8, 9, 10
 NORMAL, BROKEN, NOT_TAKEN, NOT_UTF8, TOO_LARGE = 1000, 1002, 1003, 1007, 1009  # close codes
 CONTROL_BYTES_MAX = 125
+# The input buffer starts small, for programs with many clients. It grows while reads fill it, and
+# to the size of a larger frame. Beyond the last limit, it is replaced as soon as it is empty.
+INPUT_BYTES_MIN, READ_BYTES, INPUT_BYTES_KEPT = 32 * 1024, 256 * 1024, 4 * 1024 * 1024
+XOR_BYTES_MAX = 384  # up to here, one XOR of two integers masks faster than four tables do
+MASK_BLOCK_BYTES = 32 * 1024  # so that the four passes over a block stay in the CPU's cache
 
 _GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"  # RFC 6455, 1.3
 _HINTS = {403: "the node accepts no clients there: see its setting web.clients",
@@ -60,28 +66,28 @@ def tls_of(given: ssl.SSLContext | str | None) -> ssl.SSLContext:
 
 @functools.cache
 def _table(mask: int) -> bytes:
-    """What each byte is under a byte of the mask: so translate() masks 1 MB in 1 ms."""
+    """Returns the table with which translate() applies one byte of a mask."""
     return bytes(byte ^ mask for byte in range(256))
 
 
-def _masked(data: bytes) -> tuple[bytes, bytearray]:
-    """Returns a new mask, and the data under it."""
-    mask, masked = os.urandom(4), bytearray(len(data))
-    for at in range(4):
-        masked[at::4] = data[at::4].translate(_table(mask[at]))
-    return mask, masked
-
-
-def frame_of(opcode: int, data: bytes) -> bytes:
-    """Encodes a client's frame."""
-    size = len(data)
+def frame_of(opcode: int, data: bytes) -> bytes | bytearray:
+    """Encodes a client's frame, with a new mask."""
+    size, mask = len(data), os.urandom(4)
     if size < 126:
-        head = bytes((0x80 | opcode, 0x80 | size))
+        head = bytes((0x80 | opcode, 0x80 | size)) + mask
     elif size < 1 << 16:
-        head = bytes((0x80 | opcode, 0x80 | 126)) + size.to_bytes(2, "big")
+        head = bytes((0x80 | opcode, 0x80 | 126)) + size.to_bytes(2, "big") + mask
     else:
-        head = bytes((0x80 | opcode, 0x80 | 127)) + size.to_bytes(8, "big")
-    return b"".join((head, *_masked(data)))
+        head = bytes((0x80 | opcode, 0x80 | 127)) + size.to_bytes(8, "big") + mask
+    if size <= XOR_BYTES_MAX:
+        key = int.from_bytes((mask * (size // 4 + 1))[:size], "little")
+        return head + (int.from_bytes(data, "little") ^ key).to_bytes(size, "little")
+    frame, tables = bytearray().join((head, data)), list(enumerate(map(_table, mask)))
+    for block in range(len(head), len(frame), MASK_BLOCK_BYTES):
+        for at, table in tables:
+            lane = slice(block + at, block + MASK_BLOCK_BYTES, 4)
+            frame[lane] = frame[lane].translate(table)
+    return frame
 
 
 class _Broken(Exception):
@@ -92,7 +98,7 @@ class _Broken(Exception):
         self.code = code
 
 
-class WebSocket(Link, asyncio.Protocol):
+class WebSocket(Link, asyncio.BufferedProtocol):
     """One connection.
     host  the address that the name of the server stands for
     tls   None: without"""
@@ -104,7 +110,10 @@ class WebSocket(Link, asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._opening: asyncio.Future[None] | None = None
         self._key = base64.b64encode(os.urandom(16)).decode()
-        self._input = bytearray()
+        self._input = memoryview(bytearray(INPUT_BYTES_MIN))
+        self._begin = self._filled = 0  # the input between them has not been handed on
+        self._wanted = 0  # the size of an incomplete frame at `_begin`, if that is known
+        self._is_crowded = False  # the last read has filled the buffer
         self._message: bytearray | None = None  # that comes in pieces
         self._is_full = False
         self._ping: bytes | None = None  # the latest unanswered one
@@ -157,7 +166,7 @@ class WebSocket(Link, asyncio.Protocol):
 
     def _judge_answer(self, has_ended: bool = False, why: str = "") -> None:
         """Reads the answer to GET, once it is there, and ends `opening`."""
-        head, end, body = bytes(self._input).partition(b"\r\n\r\n")
+        head, end, body = bytes(self._input[:self._filled]).partition(b"\r\n\r\n")
         status = re.match(rb"HTTP/1\.\d (\d{3})\b", head)
         if status is None and head and (head[:7] != b"HTTP/1."[:len(head)] or end):
             self._refuse("speaks TLS there: is it wss://?" if head[:1] == b"\x15" else
@@ -177,7 +186,7 @@ class WebSocket(Link, asyncio.Protocol):
         if fault := _upgrade_fault(headers, self._key):
             self._refuse(fault)
             return
-        self._input = bytearray(body)
+        self._begin = self._filled - len(body)
         cast(asyncio.Future[None], self._opening).set_result(None)
 
     def _refuse(self, why: str) -> None:
@@ -190,7 +199,7 @@ class WebSocket(Link, asyncio.Protocol):
         self._ownership.claim()  # this call may have been scheduled before a fork
         if self._transport is None or self._is_full:
             return False
-        self._transport.write(frame_of(BINARY, frame))
+        self._transport.write(memoryview(frame_of(BINARY, frame)))  # a partial write slices it
         return True
 
     def pause_writing(self) -> None:
@@ -233,17 +242,34 @@ class WebSocket(Link, asyncio.Protocol):
 
     # ---- receiving ----
 
-    def data_received(self, data: bytes) -> None:
+    def get_buffer(self, sizehint: int) -> memoryview:
+        """Returns room behind the input. A frame arrives where it is read, without a copy."""
+        old, unread = self._input, self._filled - self._begin
+        size = len(old) if unread or len(old) <= INPUT_BYTES_KEPT else READ_BYTES
+        if self._is_crowded and size < READ_BYTES:
+            size *= 2
+        if self._wanted > size:
+            size = self._wanted + READ_BYTES
+        if size != len(old):
+            self._input = memoryview(bytearray(size))
+        if size != len(old) or self._begin:
+            self._input[:unread] = old[self._begin:self._filled]
+            self._begin, self._filled = 0, unread
+        self._is_crowded = False
+        return self._input[unread:]
+
+    def buffer_updated(self, nbytes: int) -> None:
         if self._transport is None:
             return
-        self._input += data
+        self._filled += nbytes
+        self._is_crowded = self._filled == len(self._input)
         if self._opening is not None and not self._opening.done():
             self._judge_answer()
         if self._opening is None or self._opening.done():
             self._read()
 
     def is_receiving(self) -> bool:
-        return bool(self._input) or self._message is not None
+        return self._begin < self._filled or self._message is not None
 
     def connection_lost(self, why: Exception | None) -> None:
         if self._transport is None:
@@ -260,23 +286,18 @@ class WebSocket(Link, asyncio.Protocol):
     def _read(self) -> None:
         """Hands on what has come."""
         try:
-            at = 0
-            while self._transport is not None:
-                end = self._read_frame(at)
-                if end == at:
-                    break
-                at = end
-            del self._input[:at]
+            while self._transport is not None and self._read_frame():
+                pass
         except _Broken as why:
             if self._transport is not None:
                 self._transport.write(frame_of(CLOSE, why.code.to_bytes(2, "big")))
                 self._end(str(why))
 
-    def _read_frame(self, at: int) -> int:
-        """Takes the frame that begins there. Returns its end; `at` if it is not whole yet."""
-        data = self._input
-        if len(data) < at + 2:
-            return at
+    def _read_frame(self) -> bool:
+        """Takes the next frame. Returns False if it is not whole yet."""
+        data, at = self._input, self._begin
+        if self._filled < at + 2:
+            return False
         first, size, begin = data[at], data[at + 1], at + 2
         opcode, is_last = first & 0x7f, bool(first & 0x80)  # a reserved bit spoils the opcode
         is_control = CLOSE <= opcode <= PONG and is_last and size <= CONTROL_BYTES_MAX
@@ -285,19 +306,21 @@ class WebSocket(Link, asyncio.Protocol):
         if size >= 126:
             width = 2 if size == 126 else 8
             begin += width
-            if len(data) < begin:
-                return at
+            if self._filled < begin:
+                return False
             size = int.from_bytes(data[begin - width:begin], "big")
         if not is_control:
             self._validate_data_frame(opcode, size)
-        if len(data) < begin + size:
-            return at
-        payload = bytes(data[begin:begin + size])
+        end = begin + size
+        if self._filled < end:
+            self._wanted = end - at
+            return False
+        self._begin, self._wanted = end, 0
         if is_control:
-            self._control(opcode, payload)
+            self._control(opcode, bytes(data[begin:end]))
         else:
-            self._take(is_last, payload)
-        return begin + size
+            self._take(is_last, data[begin:end])
+        return True
 
     def _validate_data_frame(self, opcode: int, size: int) -> None:
         """Rejects a frame by its header, without waiting for the payload."""
@@ -310,15 +333,16 @@ class WebSocket(Link, asyncio.Protocol):
         if size + len(self._message or b"") > FRAME_BYTES_MAX:
             raise _Broken(TOO_LARGE, f"it sent a message of more than {FRAME_BYTES_MAX} bytes")
 
-    def _take(self, is_last: bool, payload: bytes) -> None:
+    def _take(self, is_last: bool, payload: Frame) -> None:
         """Takes a message, or a piece of one."""
         if self._message is not None:
             self._message += payload
+            if is_last:
+                payload, self._message = memoryview(self._message), None
         elif not is_last:
             self._message = bytearray(payload)
         if is_last:
-            whole, self._message = payload if self._message is None else bytes(self._message), None
-            self._on_frame(whole)
+            self._on_frame(payload if len(payload) >= LARGE_BYTES else bytes(payload))
 
     def _control(self, opcode: int, payload: bytes) -> None:
         if self._transport is None:

@@ -26,6 +26,16 @@ async def until(condition):
             await asyncio.sleep(0.001)
 
 
+def feed(socket, data):
+    """Passes input to a WebSocket, as asyncio's transport does."""
+    while data and socket._transport is not None:
+        room = socket.get_buffer(-1)
+        assert room, "asyncio ends a connection whose buffer is empty"
+        piece, data = data[:len(room)], memoryview(data)[len(room):]
+        room[:len(piece)] = piece
+        socket.buffer_updated(len(piece))
+
+
 class SiteTest(unittest.IsolatedAsyncioTestCase):
     """A web port, and a client that is not connected yet."""
 
@@ -81,7 +91,7 @@ class Messages(SiteTest):
         socket = client._session.here._link
         for call in send.call_args_list:
             for byte in call.args[0]:
-                socket.data_received(bytes([byte]))
+                feed(socket, bytes([byte]))
         self.assertEqual(seen, ["0" * 200, "1" * 200, "2" * 200])
 
     async def test_a_slow_socket_fills_the_outbox(self):
@@ -265,7 +275,7 @@ class Hostile(unittest.IsolatedAsyncioTestCase):
                 b":", dice.randbytes(1))) for _ in range(dice.choice((3, 30, 300))))
             while data:
                 size = dice.randrange(1, 40)
-                socket.data_received(data[:size])
+                feed(socket, data[:size])
                 data = data[size:]
             socket.connection_lost(None)
             if seed % 2:
@@ -288,7 +298,7 @@ class Frames(unittest.IsolatedAsyncioTestCase):
                                      lambda: None, lambda _: None)
         socket._transport = mock.Mock(write=write)
         for piece in pieces:
-            socket.data_received(piece)
+            feed(socket, piece)
         return socket
 
     async def test_input_split_at_every_byte(self):
@@ -312,7 +322,7 @@ class Frames(unittest.IsolatedAsyncioTestCase):
     async def test_a_blocked_socket_keeps_only_the_latest_ping(self):
         socket = self.receive()
         socket.pause_writing()
-        socket.data_received(frame(PING, b"old") + frame(PING, b"new"))
+        feed(socket, frame(PING, b"old") + frame(PING, b"new"))
         self.assertEqual(self.seen, [])
         socket.resume_writing()
         self.assertEqual(self.seen, [(PONG, b"new")])
@@ -328,10 +338,12 @@ class Plain(unittest.TestCase):
         self.assertRaisesRegex(ValueError, "not encrypted", asyncio.run, make())
 
     def test_masks(self):
-        for size in range(10):
-            data = bytes(range(size))
-            mask, masked = websocket._masked(data)
-            self.assertEqual(bytes(a ^ b for a, b in zip(masked, mask * 3)), data)
+        limits = 126, websocket.XOR_BYTES_MAX, websocket.MASK_BLOCK_BYTES, 1 << 16
+        for size in (*range(10), *(limit + more for limit in limits for more in range(-1, 5))):
+            data = random.randbytes(size)
+            sent = websocket.frame_of(BINARY, data)
+            mask, masked = sent[-size - 4:][:4], sent[len(sent) - size:]
+            self.assertEqual(bytes(a ^ b for a, b in zip(masked, mask * size)), data)
 
 
 if __name__ == "__main__":
