@@ -102,8 +102,7 @@ uint32_t guard_await_accepted(struct guard *guard, enum channel channel, int fd,
                               struct core_input *core);
 
 /* Returns the record for a new number whose first frame came from fd. Call guard_await_accepted
- * just before. Returns NULL if the frame is to be dropped: no memory, or the connection has ended.
- * */
+ * just before. Returns NULL if the frame must be dropped: no memory, or the connection ended. */
 struct connection *guard_first_frame(struct guard *guard, enum channel channel, uint32_t number,
                                      int fd, struct core_input *core);
 
