@@ -77,7 +77,8 @@ class Backlog:
         self._tasks: dict[object, asyncio.Future[None]] = {}  # that wait to start, oldest first
         self._resumed = asyncio.Event()  # wakes the tasks whose connection had ended
         self._slice_began: float | None = None
-        self._usage: Usage = None  # when the slice began, unless the clock is simulated
+        # Sampled at the slice's second handler, which spares a lone request the system call.
+        self._usage: Usage = None
         self._is_reading = False
         self._source: Channel | None = None  # of the last frame, until _read() has noticed it
         self._deferred: list[Callable[[], None]] | None = None  # a list while a frame is read
@@ -118,11 +119,13 @@ class Backlog:
         self.now = now = self.clock()
         if self._slice_began is None:
             self._slice_began = now
-            self._usage = thread_usage() if self.clock is time.monotonic else None
+            self._usage = None
             self.defer(self._end_slice)
         elif now - self._slice_began > SLICE_S:
             self._begin_reading()
             return False
+        elif self._usage is None and self.clock is time.monotonic:
+            self._usage = thread_usage()
         return True
 
     def may_start_task(self) -> bool:

@@ -4,7 +4,7 @@ calls that the node has to answer. It can have several connections in a row."""
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from . import wire
@@ -14,26 +14,27 @@ from .credit import Credit, Window
 from .link import Connection, Link, Unreachable
 from .numbers import Code, Kind
 from .outbox import LargeMessage, Outbox
-from .wire import LARGE_BYTES, Message
+from .wire import LARGE_BYTES, UNCONFLATED, Message
 
 # These have no place in the order of callbacks, so they overtake the backlog.
 _URGENT = frozenset({Kind.CANCEL, Kind.STREAM_ACK, Kind.WELCOME, Kind.REFUSED, Kind.PONG, Kind.MOVE,
                      Kind.RENEW})
 # As plain ints, because looking up a member of an enum costs as much as a function call.
-_RESPONSE, _PING, _GRANT, _GOODBYE = map(int, (Kind.RESPONSE, Kind.PING, Kind.GRANT, Kind.GOODBYE))
+_PING, _GRANT, _GOODBYE = map(int, (Kind.PING, Kind.GRANT, Kind.GOODBYE))
 _PACKS = frozenset({Kind.REQUESTS, Kind.RESPONSES})
 _UNNUMBERED_MAX = _GOODBYE
-_header_of = wire.HEADER.pack
+_header_of, _HEADER_BYTES = wire.HEADER.pack, wire.HEADER.size
 BATCH_S = 0.0002  # shorter jobs share a frame, which would cost more than they do
+
+Receiver = Callable[["Channel", Message], None]
 
 
 class Channel:
-    """Calls receive(channel, message) for what answers no call, and lost(channel, why) when a
-    connection ends by itself."""
+    """Passes each message to the receiver of its kind, or else to receive(channel, message). Calls
+    lost(channel, why) when a connection ends by itself."""
 
-    def __init__(self, window: Window, backlog: Backlog,
-                 receive: Callable[[Channel, Message], None],
-                 lost: Callable[[Channel, str], None]) -> None:
+    def __init__(self, window: Window, backlog: Backlog, receivers: Mapping[int, Receiver],
+                 receive: Receiver, lost: Callable[[Channel, str], None]) -> None:
         self.loop = asyncio.get_running_loop()
         self.outbox, self.credit, self.acks = Outbox(), Credit(window), Acks(self.say)
         self.calls: dict[int, tuple[asyncio.Future[Message], float]] = {}  # and when they end
@@ -47,7 +48,7 @@ class Channel:
         self.heard = 0.0  # when the last frame came
         self.read_at = 0.0  # when the current message was read, by the backlog's clock
         self.greeting: asyncio.Future[None] | None = None  # HELLO has no answer yet
-        self._receive, self._lost = receive, lost
+        self._receivers, self._receive, self._lost = receivers, receive, lost
         self._link = Link(self._frame, self.flush, self._ended)
         self._urgent: list[bytes] = []  # frames of the connection that it could not take yet
         self._goodbye = b""  # the frame that follows the outbox
@@ -198,7 +199,7 @@ class Channel:
         self.is_unconflated, calls = False, len(self.calls)
         backlog.begin_frame(self)
         try:
-            self._dispatch(self._unpack(frame))
+            self._dispatch(wire.messages(frame), self.credit)
         except wire.Malformed as why:
             self._malformed(why)
         finally:
@@ -209,49 +210,47 @@ class Channel:
             self.is_flushing = True
             backlog.defer(self.flush)
 
-    def _unpack(self, frame: wire.Frame) -> Iterator[Message]:
-        """Yields the messages of a frame, with those of its packs, and counts them."""
-        took, header_bytes = self.credit.took, wire.HEADER.size
-        for message in wire.messages(frame):
-            kind, flags, _, fields, body = message
-            if kind > _UNNUMBERED_MAX:
-                took(header_bytes + len(fields) + len(body))
-            if flags & wire.UNCONFLATED:
-                self.is_unconflated = True
-            if kind in _PACKS:
-                yield from wire.unpack(message)
-            else:
-                yield message
-
-    def _dispatch(self, messages: Iterable[Message]) -> None:
-        """Delivers messages, or queues them behind those that wait."""
-        backlog = self._backlog
+    def _dispatch(self, messages: Iterable[Message], credit: Credit | None) -> None:
+        """Delivers messages, or queues them behind those that wait.
+        credit: which counts them; None for those of a pack, which is one numbered message"""
+        backlog, receivers = self._backlog, self._receivers
         for message in messages:
-            kind = message.kind
-            if kind in WORK:
-                if backlog.is_active or not backlog.may_start():
-                    backlog.put(self, message)
-                else:
-                    self._receive(self, message)
-            elif kind == _PING:
-                self.tell(Kind.PONG, correlation=message.correlation)
-            elif kind == _GRANT:
-                self.outbox.acknowledge(wire.decode("client_grant", message.fields)
-                                        .get("received_seq", 0))
-            elif backlog.is_active and kind not in _URGENT and kind != _GOODBYE:
-                backlog.put(self, message)
-            elif kind == _RESPONSE:
-                self.answer(message)
+            kind, flags, _, fields, body = message
+            if credit is not None and kind > _UNNUMBERED_MAX:
+                credit.took(_HEADER_BYTES + len(fields) + len(body))
+            if flags & UNCONFLATED:
+                self.is_unconflated = True
+            if kind not in receivers:
+                self._dispatch_own(message)
+            elif (kind in _URGENT if backlog.is_active else
+                  kind not in WORK or backlog.may_start()):
+                receivers[kind](self, message)
             else:
-                if kind == _GOODBYE:
-                    backlog.park(self)
-                self._receive(self, message)
+                backlog.put(self, message)
+
+    def _dispatch_own(self, message: Message) -> None:
+        """Handles a message of the connection, a pack, or the answer to a rare call."""
+        kind, backlog = message.kind, self._backlog
+        if kind in _PACKS:
+            self._dispatch(wire.unpack(message), None)
+        elif kind == _PING:
+            self.tell(Kind.PONG, correlation=message.correlation)
+        elif kind == _GRANT:
+            self.outbox.acknowledge(wire.decode("client_grant", message.fields)
+                                    .get("received_seq", 0))
+        elif kind == _GOODBYE:
+            backlog.park(self)
+            self._receive(self, message)
+        elif backlog.is_active and kind not in _URGENT:
+            backlog.put(self, message)
+        else:
+            self._receive(self, message)
 
     def deliver_late(self, message: Message, read_at: float, is_unconflated: bool) -> None:
         """Delivers a message from the backlog, with the state of its frame."""
         self.read_at, self.is_unconflated = read_at, is_unconflated
         try:
-            self._receive(self, message)
+            self._receivers.get(message.kind, self._receive)(self, message)
         except wire.Malformed as why:
             self._malformed(why)
 
@@ -267,6 +266,14 @@ class Channel:
                 call[0].set_result(message)
         elif message.correlation in self.streams:
             self.streams[message.correlation](message)
+
+    def forget(self, number: int, kind: int) -> None:
+        """Forgets a call whose task has stopped waiting. It is not sent any more, and a request is
+        cancelled at the node."""
+        self.calls.pop(number, None)
+        self.outbox.end(number)
+        if kind == Kind.REQUEST:
+            self.say(Kind.CANCEL, number=number)
 
     def has_call(self, number: int) -> bool:
         """Returns whether a call still waits for its answer."""

@@ -23,8 +23,10 @@ TTL_S_MAX = 3653 * 86400
 BINARY_HEADER = ":correlation"
 
 # What follows the path in a DELIVER of level 0 without options: type, origin and seq.
-_UINT = rb"(?:\x01.|\x02..|\x04....|\x08........)"
-_match_plain = re.compile(rb"\x02\x01.(?:\x04%b)?(?:\x05%b)?" % (_UINT, _UINT), re.DOTALL).fullmatch
+_UINT = rb"\x01.|\x02..|\x04....|\x08........"  # with its length
+_match_plain = re.compile(rb"\x02\x01.(?:\x04(?:%b))?(?:\x05(%b))?" % (_UINT, _UINT),
+                          re.DOTALL).fullmatch
+KNOWN_DELIVERIES_MAX = 16384  # as many paths as the index of selectors caches
 
 Header = tuple[str, Union[str, bytes]]  # only the value of `:correlation` is bytes
 Headers = Union[Mapping[str, Union[str, bytes]], Iterable[Header]]
@@ -118,13 +120,32 @@ def _type_field(kind: int) -> bytes:
     return wire.without_path(wire.encode("emit", {"path": "", "type": kind}))
 
 
-def plain_delivery_of(fields: bytes) -> tuple[str, int] | None:
-    """Returns the path and value type of a DELIVER of level 0 without options, or else None."""
-    try:
-        path, rest = wire.split_path(fields)
-    except wire.Malformed:  # a stub has no path
-        return None
-    return (path, rest[2]) if _match_plain(rest) else None
+class PlainDeliveries:
+    """Recognizes a DELIVER of level 0 without options. Those of one path and origin differ only in
+    the value of their last field, `seq`, so the bytes before that are cached."""
+
+    def __init__(self) -> None:
+        self._known: dict[bytes, tuple[str, int, int]] = {}
+        self._seq_bytes = 1  # of the last one that was decoded
+
+    def decode(self, fields: bytes) -> tuple[str, int, int] | None:
+        """Returns its path, value type and len(fields), or None if it needs the general decoder."""
+        known = self._known.get(fields[:-self._seq_bytes])
+        if known is not None and known[2] == len(fields):
+            return known
+        try:
+            path, rest = wire.split_path(fields)
+        except wire.Malformed:  # a stub has no path
+            return None
+        if (match := _match_plain(rest)) is None:
+            return None
+        known = path, rest[2], len(fields)
+        if (seq := match[1]) is not None:
+            if len(self._known) >= KNOWN_DELIVERIES_MAX:
+                self._known.clear()
+            self._seq_bytes = seq[0]
+            self._known[fields[:-seq[0]]] = known
+        return known
 
 
 def emit_encode(path: str, value: Value | Absent, headers: Headers, delivery: int, retain: bool,

@@ -30,7 +30,7 @@ class Emitter(Topics):
         self._key = secrets.randbits(62)  # a durable session may hold those of an earlier process
         self._unreleased: set[int] = set()  # keys whose release is not confirmed
         self._burst_bytes = 0
-        self._yield_at = 0.0
+        self._clock, self._yield_at = self._session.backlog.clock, 0.0
         self._last_burst: asyncio.Future[Message] | None = None
         self._burst_before: asyncio.Future[Message] | None = None
         self._session.connected.append(self._release_again)
@@ -64,7 +64,7 @@ class Emitter(Topics):
         session.here.say(_EMIT, encoded, body)
         self._burst_bytes += MESSAGE_BYTES + size
         if (self._burst_bytes >= BURST_BYTES or self._burst_before is not None or
-                session.backlog.clock() > self._yield_at):
+                self._clock() > self._yield_at):
             await self._pace()
         return 0
 
@@ -80,7 +80,7 @@ class Emitter(Topics):
 
     async def _pace(self) -> None:
         """Waits if the node is more than a burst behind, and lets the loop run now and then."""
-        session, clock = self._session, self._session.backlog.clock
+        session, clock = self._session, self._clock
         if self._burst_bytes >= BURST_BYTES:
             self._burst_bytes = 0
             self._burst_before = self._last_burst

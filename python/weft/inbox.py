@@ -34,7 +34,7 @@ from .acks import Acks
 from .callbacks import FAILURES, LOG, Stop, is_own_cancellation, must_be_callable
 from .channel import Channel
 from .credit import INBOX_WINDOW
-from .emit_fields import check_delivery, plain_delivery_of
+from .emit_fields import PlainDeliveries, check_delivery
 from .errors import Error, error_of
 from .feed import Feed, Merging
 from .iterator import FeedIterator
@@ -330,6 +330,7 @@ class Inbox:
         self._entries: dict[Subscription, _Entry] = {}
         self._by_tag: dict[int, _Entry] = {}
         self._index: SelectorIndex[_Entry] = SelectorIndex()
+        self._decode_plain = PlainDeliveries().decode
         self._dropped: set[Subscription] = set()  # their UNSUBSCRIBE is not confirmed
         self._versions = Places()  # of the last UPDATE of each path
         self._overlap = Overlap(session, caught_up)
@@ -656,12 +657,11 @@ class Inbox:
     def _deliver(self, channel: Channel, message: Message) -> None:
         """Takes a DELIVER. Outside a move, a plain one needs none of the bookkeeping."""
         session = self._session
-        is_settled = not (session.is_leaving or session.is_moving() or self._overlap.is_active())
-        plain = plain_delivery_of(message.fields) if is_settled else None
-        if plain is None:
+        if (session.is_leaving or session.is_moving() or self._overlap.is_active() or
+                (plain := self._decode_plain(message.fields)) is None):
             self._admit(channel, message)
             return
-        (path, kind), body = plain, message.body
+        (path, kind, _), body = plain, message.body
         for entry in self._matching(path):
             if not entry.key.group:
                 for consumer in entry.consumers:

@@ -203,6 +203,7 @@ def _envelope_of(fields_after_path: bytes) -> _Envelope:
 
 _OK_FIELDS = {kind.value: wire.encode("response", {"outcome": Code.OK, "type": kind})
               for kind in Type}
+_OK_TYPES = {fields: kind for kind, fields in _OK_FIELDS.items()}
 _HANDED_BACK = wire.encode("response", {"outcome": Code.MOVED})
 
 
@@ -253,7 +254,10 @@ class Requests:
         send = self._send if self._around_request is None else self._send_around
         answer = await send(path, value, to, timeout, idempotent or is_idempotent, wait, affinity,
                             headers, parent)
-        return value_decode(success_of(answer).get("type", 0), answer.body)
+        kind = _OK_TYPES.get(answer.fields) if answer.kind == _RESPONSE else None
+        if kind is None:
+            kind = int(success_of(answer).get("type", 0))
+        return value_decode(kind, answer.body)
 
     async def call(self, path: str, value: Value = b"", *, to: SessionId | None = None,
                    timeout: Duration = 0, idempotent: bool = False, wait: Duration = 0,
@@ -317,7 +321,7 @@ class Requests:
         """Encodes a request, and returns the coroutine that sends it and returns its answer."""
         timeout = (0 if timeout == 0 else seconds(timeout)) or self._session.options.timeout
         kind, body = value_encode(value)
-        parent = _parent_of(option)
+        parent = None if option is ... and PARENT.get() is None else _parent_of(option)
         if wait or parent is not None:
             if isinstance(headers, Iterator):
                 headers = tuple(headers)  # each attempt encodes them
@@ -648,7 +652,8 @@ class Requests:
                     await self._produce(request, value)
                 if jobs.claim_answer(job):
                     if job.producer is None:
-                        self._answer(job.work, request, value, self._times(job))
+                        self._answer(job.work, request, value,
+                                     b"" if job.read_at is None else self._times(job))
                     else:
                         self._end_stream(job, request, job.producer.end_fields())
         except FAILURES as why:

@@ -16,6 +16,7 @@ import math
 import platform
 import random
 import weakref
+from asyncio import get_running_loop
 from collections.abc import Callable, Mapping
 from contextvars import copy_context
 from typing import Any
@@ -25,7 +26,7 @@ from .acks import Acks
 from .attempts import Attempts, Declined
 from .backlog import Backlog
 from .callbacks import LOG, notify
-from .channel import Channel
+from .channel import Channel, Receiver
 from .credentials import Credentials, NoCredentials
 from .credit import INBOX_WINDOW, Window
 from .dialer import Dialer
@@ -106,10 +107,10 @@ class Session:
         self.closed: asyncio.Future[Closed] = self.loop.create_future()
         self.window = Window(options.window, options.window_bytes)
         self.backlog = Backlog(self.window, self.grant)
+        self.receivers: dict[int, Receiver] = {Kind.RESPONSE: Channel.answer,
+                                               Kind.TOPIC: Channel.answer}
         self.here = self._new_channel()
         self.former: Channel | None = None  # of a node that drains, and ends what it began
-        self.receivers: dict[int, Callable[[Channel, Message], None]] = dict.fromkeys(
-            (Kind.RESPONSE, Kind.TOPIC), Channel.answer)
         self.standings = Standings(self)
         self.left: list[Callable[[Channel], None]] = []  # called when a node's numbers are void
         # Called at a new node: whether the session is still the same.
@@ -152,7 +153,7 @@ class Session:
         self._renewal: asyncio.Task[None] | None = None
 
     def _new_channel(self) -> Channel:
-        return Channel(self.window, self.backlog, self._receive, self._break)
+        return Channel(self.window, self.backlog, self.receivers, self._receive, self._break)
 
     # ---- calls ----
 
@@ -166,7 +167,7 @@ class Session:
         queued outside the outbox"""
         if self.is_abandoned:
             raise Closed(Reason.CONNECTION_LOST, _FORKED)
-        if asyncio.get_running_loop() is not self.loop:
+        if get_running_loop() is not self.loop:
             raise Error(Code.INVALID_ARGUMENT, _OTHER_LOOP)
         if self.closed.done():
             why = self.closed.result()
@@ -220,12 +221,8 @@ class Session:
         try:
             return await future
         except asyncio.CancelledError:
-            channel.outbox.end(number)
-            if kind == Kind.REQUEST:
-                channel.say(Kind.CANCEL, number=number)
+            channel.forget(number, kind)
             raise
-        finally:
-            channel.calls.pop(number, None)
 
     async def change(self, kind: int, fields: bytes, body: bytes, timeout: float) -> Message:
         """Like call(), for writes and commands by ID, which must keep their order."""
@@ -388,11 +385,9 @@ class Session:
         notify(self.context, None if self.is_leaving else self.options.lost, self.failure)
 
     def _receive(self, channel: Channel, message: Message) -> None:
+        """Handles a message that has no receiver."""
         kind = message.kind
-        receiver = self.receivers.get(kind)
-        if receiver is not None:
-            receiver(channel, message)
-        elif kind == Kind.WELCOME:
+        if kind == Kind.WELCOME:
             self._welcomed(channel, message)
         elif kind == Kind.REFUSED:
             self._refused(channel, message)

@@ -18,7 +18,7 @@ from _client import ClientTest, until
 import weft
 from weft import backlog, preemption, wire
 from weft.credit import Credit, Window
-from weft.emit_fields import plain_delivery_of
+from weft.emit_fields import PlainDeliveries
 from weft.numbers import Code, Kind, Type
 from weft.values import value_decode, value_encode
 
@@ -290,19 +290,20 @@ class Shortcuts(unittest.TestCase):
             self.assertEqual(value_decode(Type.JSON, text), text)
 
     def test_plain_deliveries(self):
-        dice = random.Random(1)
+        dice, decode = random.Random(1), PlainDeliveries().decode
         for _ in range(3000):
             fields = {"path": "p" * dice.choice((1, 251, 252, 254, 300)), "type": Type.JSON,
-                      "origin": dice.getrandbits(dice.randrange(65)),
+                      "origin": dice.choice((0, 5, 1 << 8, 1 << 16, 1 << 60)),
                       "seq": dice.getrandbits(dice.randrange(65))}
             data = bytearray(wire.encode("emit_delivery", fields))
-            self.assertEqual(plain_delivery_of(bytes(data)), (fields["path"], Type.JSON))
+            self.assertEqual(decode(bytes(data))[:2], (fields["path"], Type.JSON))
             other = dice.choice(("position", "is_replay", "is_retained", "is_group", "ttl_ms"))
-            self.assertIsNone(plain_delivery_of(wire.encode("emit_delivery", {**fields, other: 1})))
+            self.assertIsNone(decode(wire.encode("emit_delivery", {**fields, other: 1})))
             data[dice.randrange(-min(len(data), 24), 3)] = dice.randrange(256)
-            if (plain := plain_delivery_of(bytes(data))) is not None:
+            data = (data + dice.randbytes(8))[:len(data) + dice.choice((0, 0, 0, -3, -1, 1, 4))]
+            if (plain := decode(bytes(data))) is not None:
                 decoded = wire.decode("emit_delivery", bytes(data))
-                self.assertEqual(plain, (decoded.pop("path"), decoded.pop("type")))
+                self.assertEqual(plain[:2], (decoded.pop("path"), decoded.pop("type")))
                 self.assertLessEqual(set(decoded), {"origin", "seq"})
 
     def test_no_grant_is_overlooked(self):
@@ -327,7 +328,8 @@ class Preemption(unittest.IsolatedAsyncioTestCase):
                               ru_nvcsw=5 + sleeps)
             queue = backlog.Backlog(Window(1, 1), lambda: None)
             with mock.patch.object(preemption.resource, "getrusage", side_effect=[before, after]):
-                queue.may_start()
+                with mock.patch.object(backlog, "SLICE_S", 60):
+                    self.assertTrue(queue.may_start() and queue.may_start())
                 time.sleep(2 * backlog.BLOCKED_S)
                 await asyncio.sleep(0)
             self.assertEqual(queue.eager_replies > 0, singly)
