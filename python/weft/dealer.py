@@ -123,7 +123,7 @@ class Dealer(Link):
         self._loop.add_reader(self._ask(zmq.FD), self._turn)
         self._loop.add_reader(self._ask_monitor(zmq.FD), self._watch)
 
-    def send(self, frame: bytes) -> bool:
+    def send(self, frame: Frame) -> bool:
         if self._socket is None or self._is_full or self._end:
             return False
         try:

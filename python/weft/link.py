@@ -57,8 +57,8 @@ class Link:
     async def connect(self) -> None:
         """Connects. Raises Unreachable, or NoSocket."""
 
-    def send(self, frame: bytes) -> bool:
-        """Sends a frame. False: it was not taken; on_room or on_lost follows."""
+    def send(self, frame: Frame) -> bool:
+        """Sends a copy of a frame. False: it was not taken; on_room or on_lost follows."""
         return False
 
     def is_receiving(self) -> bool:

@@ -12,9 +12,12 @@ from collections import deque
 from collections.abc import Callable, Iterable
 
 from .numbers import Kind
-from .wire import ENVELOPE
+from .wire import ENVELOPE, Frame
 
 FRAME_BYTES = 256 * 1024  # a frame ends here; a larger message has one of its own
+# Such a frame is assembled in a buffer that is kept, up to this size. A new one for each would make
+# malloc return its memory to the system, and the page faults cost several times the copy.
+BUFFER_BYTES_MAX = 2 * 1024 * 1024
 CORRELATION = slice(8, 16)  # where a message has its number
 # These have a number of the node's.
 _ANSWERS = frozenset({Kind.RESPONSE, Kind.STREAM_DATA, Kind.DECISION})
@@ -30,13 +33,6 @@ class LargeMessage(bytes):
 
     def __len__(self) -> int:
         return super().__len__() + len(self.body)
-
-
-def _frame_of(messages: list[bytes], trailer: bytes) -> bytes:
-    if LargeMessage in map(type, messages):
-        messages = [part for message in messages for part in
-                    ((message, message.body) if isinstance(message, LargeMessage) else (message,))]
-    return b"".join([ENVELOPE, *messages, trailer])
 
 
 def number_of(message: bytes) -> int:
@@ -57,6 +53,7 @@ class Outbox:
         self.bytes = self.answer_bytes = 0
         self._waiting: list[bytes] = []
         self._sent: deque[bytes] = deque()
+        self._buffer = memoryview(b"")
         self._sent_before = 0  # messages that the node has, before the first of `sent`
         self._ended: set[int] = set()  # calls that have ended, and may wait here
 
@@ -67,16 +64,17 @@ class Outbox:
         if message[0] in _ANSWERS:
             self.answer_bytes += len(message)
 
-    def flush(self, send: Callable[[bytes], bool], trailer: bytes = b"") -> bool:
+    def flush(self, send: Callable[[Frame], bool], trailer: bytes = b"") -> bool:
         """Sends what waits, in as few frames as possible, until send() returns False. Returns
-        whether the trailer, an unnumbered message, has been sent at the end of the last frame."""
+        whether the trailer, an unnumbered message, has been sent at the end of the last frame.
+        send() must copy a frame that it keeps."""
         if self._ended:
             self._sift()
         has_trailer = False
         while self._waiting:
             messages, size = self._next_frame()
             has_trailer = size == self.bytes <= FRAME_BYTES
-            if not send(_frame_of(messages, trailer if has_trailer else b"")):
+            if not send(self._encode(messages, size, trailer if has_trailer else b"")):
                 return False
             self.bytes -= size
             self.answer_bytes = self.answer_bytes - _answer_bytes(messages) if self.bytes else 0
@@ -85,6 +83,23 @@ class Outbox:
             del self._waiting[:len(messages)]
         self._ended.clear()
         return has_trailer
+
+    def _encode(self, messages: list[bytes], size: int, trailer: bytes) -> Frame:
+        """Returns the frame of some messages, which have `size` bytes."""
+        if LargeMessage not in map(type, messages):
+            return b"".join([ENVELOPE, *messages, trailer])
+        parts = [ENVELOPE]
+        for message in messages:
+            parts += (message[:], message.body) if isinstance(message, LargeMessage) else (message,)
+        if not FRAME_BYTES < size <= BUFFER_BYTES_MAX:
+            return b"".join([*parts, trailer])
+        if len(self._buffer) < len(ENVELOPE) + size:
+            self._buffer = memoryview(bytearray(len(ENVELOPE) + size))
+        end = 0
+        for part in parts:
+            self._buffer[end:end + len(part)] = part
+            end += len(part)
+        return self._buffer[:end]
 
     def _next_frame(self) -> tuple[list[bytes], int]:
         """Returns the oldest messages that fit into a frame, and their size."""

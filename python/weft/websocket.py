@@ -70,7 +70,7 @@ def _table(mask: int) -> bytes:
     return bytes(byte ^ mask for byte in range(256))
 
 
-def frame_of(opcode: int, data: bytes) -> bytes | bytearray:
+def frame_of(opcode: int, data: Frame) -> bytes | bytearray:
     """Encodes a client's frame, with a new mask."""
     size, mask = len(data), os.urandom(4)
     if size < 126:
@@ -195,7 +195,7 @@ class WebSocket(Link, asyncio.BufferedProtocol):
 
     # ---- sending ----
 
-    def send(self, frame: bytes) -> bool:
+    def send(self, frame: Frame) -> bool:
         self._ownership.claim()  # this call may have been scheduled before a fork
         if self._transport is None or self._is_full:
             return False

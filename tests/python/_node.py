@@ -176,7 +176,7 @@ class Link:
     def send(self, frame: bytes) -> bool:
         """Sends a frame."""
         if self.node is not None:
-            asyncio.get_running_loop().call_soon(self.node.take, self, frame)
+            asyncio.get_running_loop().call_soon(self.node.take, self, bytes(frame))
         return True
 
     def hear(self, frame: bytes) -> None:

@@ -102,6 +102,11 @@ class Writes(CostTest):
             await self.client.request("job", bytes(100000))
         self.assertEqual(self.writes, [[Kind.REQUEST]] + [[Kind.REQUEST, Kind.GRANT]] * 2)
 
+    async def test_large_requests_of_any_sizes_share_a_buffer(self):
+        values = [random.randbytes(size) for size in (300000, 900000, 20000, 400000, 9, 200000)]
+        self.assertEqual(await asyncio.gather(*(self.client.request("job", value)
+                                                for value in values)), values)
+
     async def test_a_large_request_is_sent_again_whole(self):
         value = random.randbytes(100000)
         self.link.send = lambda _: self.loop.call_soon(self.link.cut) is not None
@@ -212,6 +217,8 @@ class Buffers(CostTest):
         self.addCleanup(tracemalloc.stop)
         await self.client.emit("feed", value)
         await asyncio.sleep(0)
+        self.assertLess(tracemalloc.get_traced_memory()[1], 1.5 * len(value))
+        tracemalloc.clear_traces()
         self.link.hear(frame)
         self.assertLess(tracemalloc.get_traced_memory()[1], 1.5 * len(value))
         self.link.send = send
