@@ -31,6 +31,16 @@ test('a loop that computes between its messages does not hold them back', async 
     }
 });
 
+test('a run of messages to one path keeps the type and the options of each', async context => {
+    const { mesh, client } = await start(context);
+    for (const words of [['a', 'x'], ['a', 'y'], ['a', 1], ['a', 'z', { withSender: true }],
+        ['a', 'z'], ['b', 2n], ['b', 3n]]) await client.emit(...words);
+    for (const words of [['b', new Map()], ['b/+', 1], ['b/+', 1], [undefined, 1]])
+        await assert.rejects(client.emit(...words));
+    assert.deepEqual((await mesh.all('EMIT')).map(({ fields }) => Object.values(fields).join()),
+        ['a,2', 'a,2', 'a,1', 'a,2,true', 'a,2', 'b,4', 'b,4']);
+});
+
 test('a loop waits while the node is behind', async context => {
     const { mesh, client } = await start(context);
     let sent = 0;

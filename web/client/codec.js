@@ -14,7 +14,7 @@ import { KINDS, TABLES } from './wire.js';
  * @typedef {{ [name: string]: any }} Fields
  * @typedef {Uint8Array | string} Body a string is sent as UTF-8
  * @typedef {{ kind: Kind, flags?: number, correlation?: number | bigint, fields?: Fields,
- *             body?: Body }} Outgoing
+ *             body?: Body }} Outgoing its fields may also be the result of encodeFields()
  * @typedef {{ kind: Kind | number, flags: number, correlation: number | bigint, fields: Fields,
  *             body: Uint8Array, bytes: number }} Incoming
  * @typedef {{ tag: number, name: string, type: string, isRequired: boolean, isMust: boolean,
@@ -338,7 +338,8 @@ export class Writer {
             kinds.get(kind));
         this.#at = this.#from;
         this.#reserve(HEADER_BYTES);
-        this.#putFields(schema, fields);
+        if (fields instanceof Uint8Array) this.#put(fields);
+        else this.#putFields(schema, fields);
         const fieldsBytes = this.#at - this.#from - HEADER_BYTES;
         if (fieldsBytes > FIELDS_BYTES_MAX)
             throw new WeftError('INVALID_ARGUMENT',
@@ -493,6 +494,11 @@ const writer = new Writer(); // for what no outbox holds
 export function encodeMessage(message) {
     const { bytes, from, to, tail } = writer.message(message), head = bytes.subarray(from, to);
     return tail.length > 0 ? join([head, tail]) : head;
+}
+
+/** Encodes fields for many messages. @param {Fields} fields @param {Table} table */
+export function encodeFields(fields, table) {
+    return writeGroups([fields], table).slice(4);
 }
 
 /** Joins encoded messages into a frame. @param {Uint8Array[]} parts */

@@ -3,7 +3,7 @@
 // Level 0 is not answered, so a round trip follows each burst, and emit() waits for that of the
 // burst before. This paces the program by what the node has processed.
 import { cancelled, checkSignal } from './calls.js';
-import { EMPTY } from './codec.js';
+import { EMPTY, encodeFields } from './codec.js';
 import { milliseconds } from './durations.js';
 import { mistake, WeftError } from './errors.js';
 import { headerPairs, HEADERS_BYTES_MAX, writeHeaders } from './headers.js';
@@ -19,6 +19,7 @@ const RETAINED_HEADERS_BYTES_MAX = 3 * 1024;
 const TTL_MS_MIN = 1000, TTL_MS_MAX = 3653 * 86400000;
 // A message counts for at least 256 bytes, so that a loop yields after 2,048 of them.
 const BURST_BYTES = 256 * 1024, MESSAGE_BYTES = 256;
+const QUEUED = Object.freeze({ dropped: 0 }), QUEUED_NOW = Promise.resolve(QUEUED);
 const NOT_A_PATH = /^$|\*|\/\/|(^|\/)\+(\/|$)/;
 
 /**
@@ -63,8 +64,12 @@ export class Emitter {
     // A durable session may still hold the keys of an earlier process.
     #key = Math.floor(Math.random() * 2 ** 52);
     #burstBytes = 0;
-    /** The pending answers to the last two bursts. @type {Promise<unknown> | undefined} */ #last;
-    /** @type {Promise<unknown> | undefined} */ #beforeLast;
+    /** The answers to the last two bursts. emit() returns the earlier one. */
+    #last = QUEUED_NOW;
+    #beforeLast = QUEUED_NOW;
+    /** The last message without options, whose path is valid. Its successors often have the same.
+     *  @type {{ path: string, fields: Fields, encoded?: Uint8Array } | undefined} */
+    #previous;
     #wire;
     #session;
 
@@ -74,17 +79,32 @@ export class Emitter {
         this.#session = session;
     }
 
-    /** @param {string} path @param {any} value @param {EmitOptions} [options] */
-    async emit(path, value, options = {}) {
+    /** @param {string} path @param {any} value @param {EmitOptions} [options]
+     *  @returns {Promise<{ dropped: number }>} */
+    emit(path, value, options) {
+        if (options !== undefined) return this.#emitWith(path, value, options);
+        try { // an async function would cost a tenth more
+            const previous = this.#previous;
+            if (!previous || previous.path !== path) {
+                const { fields, body } = writeEmit(path, value, {});
+                this.#previous = { path, fields, encoded: undefined };
+                return this.#queue(fields, body);
+            }
+            const { type, body } = toBody(value), { fields } = previous;
+            return this.#queue(type === fields.type
+                ? previous.encoded ??= encodeFields(fields, 'emit') : { ...fields, type }, body);
+        } catch (error) {
+            return Promise.reject(error);
+        }
+    }
+
+    /** @param {string} path @param {any} value @param {EmitOptions} options */
+    async #emitWith(path, value, options) {
         checkOptions('emit()', options, OPTIONS);
         const { fields, body } = writeEmit(path, value, options), { signal } = options;
         checkSignal(signal);
         if (signal?.aborted) throw cancelled(signal, false);
-        if (fields.delivery === 0 && !fields.retain) {
-            this.#queue(fields, body);
-            if (this.#beforeLast) await this.#beforeLast;
-            return { dropped: 0 };
-        }
+        if (fields.delivery === 0 && !fields.retain) return await this.#queue(fields, body);
         const key = fields.delivery === 2 ? ++this.#key : 0;
         try {
             const answer = await this.#wire.call('EMIT', { ...fields, key }, body, options);
@@ -99,12 +119,12 @@ export class Emitter {
         const held = this.#session.say({ kind: 'EMIT', fields, body });
         held.isPortable = true;
         this.#burstBytes += Math.max(held.size, MESSAGE_BYTES);
-        if (this.#burstBytes < BURST_BYTES) return;
-        this.#burstBytes = 0;
-        this.#beforeLast = this.#last;
-        const settle = () => { // after a timeout too; the outbox then fills
-            if (this.#beforeLast === last) this.#beforeLast = undefined;
-        };
-        const last = this.#last = this.#wire.roundTrip().then(settle, settle);
+        if (this.#burstBytes >= BURST_BYTES) {
+            const settle = () => QUEUED; // after a timeout too; the outbox then fills
+            this.#burstBytes = 0;
+            this.#beforeLast = this.#last;
+            this.#last = this.#wire.roundTrip().then(settle, settle);
+        }
+        return this.#beforeLast;
     }
 }
