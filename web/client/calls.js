@@ -4,6 +4,7 @@ import { WANTS_ANSWER } from './codec.js';
 import { after, milliseconds } from './durations.js';
 import { errorName, mistake, readUnreached, WeftError } from './errors.js';
 import { readRequestHeaders } from './headers.js';
+import { Pending } from './pending.js';
 
 export const TIMEOUT_MS = 10000;
 export const GRACE_MS = 2000; // a node reports a timeout itself, unless its connection is lost
@@ -62,7 +63,7 @@ function subjectOf(kind, fields) {
 const hasPieces = call => call?.stream?.acknowledge !== undefined;
 
 export class Calls {
-    /** @type {Map<number, Call>} */ #calls = new Map();
+    /** @type {Pending<number, Call>} */ #calls = new Pending();
     /** @type {ReturnType<typeof setInterval> | undefined} */ #timer;
     /** Earlier writes and commands by ID, at the former node. @type {Promise<void> | null} */
     #changes = null;
@@ -185,7 +186,7 @@ export class Calls {
             this.#streams++;
             call.isRepeatable = false;
             stream.acknowledge = consumed => {
-                if (!this.#calls.has(correlation)) return;
+                if (!this.#calls.get(correlation)) return;
                 this.#say({ kind: 'STREAM_ACK', correlation, fields: { consumed } }, connection);
             };
         }
@@ -234,7 +235,7 @@ export class Calls {
     /** The session is over. @param {WeftError} error */
     endAll({ code, message, reason }) {
         clearInterval(this.#timer);
-        for (const number of [...this.#calls.keys()]) {
+        for (const [number] of [...this.#calls]) {
             const call = /** @type {Call} */ (this.#take(number));
             call.reject(new WeftError(code, message,
                 { reason, mayHaveRun: call.held.wasWritten }));

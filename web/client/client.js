@@ -546,7 +546,7 @@ export class Client {
         this.#jobs.opened(isSameNode);
         if (opened.hasGap) { // a stream could wait forever for what was lost
             this.#calls.endStreams(lostPieces);
-            for (const { task } of this.#jobs.held) task.endStream?.(lostPieces);
+            for (const { task } of this.#jobs.held.values()) task.endStream?.(lostPieces);
         }
         if (!isSameNode) {
             rooms.renew();

@@ -2,13 +2,14 @@
 import { encodeMessage } from './codec.js';
 import { Credit } from './credit.js';
 import { Outbox } from './outbox.js';
+import { Pending } from './pending.js';
 
 export class Connection {
     /** @type {import('./link.js').Link | null} */ link = null;
     outbox = new Outbox();
     /** What came over it and is not answered.
-     *  @type {Map<number | bigint | string, import('./jobs.js').Job>} */
-    requests = new Map();
+     *  @type {Pending<number | bigint | string, import('./jobs.js').Job>} */
+    requests = new Pending();
 
     /** @param {() => boolean} isWaiting @param {number} window both as for Credit */
     constructor(isWaiting, window) {
@@ -34,7 +35,7 @@ export class Connection {
     /** Nobody waits for the answers any more. */
     cancelRequests() {
         const { requests } = this;
-        this.requests = new Map(); // first, so that none of them is answered at the next node
+        this.requests = new Pending(); // first, so that none of them is answered at the next node
         for (const request of requests.values()) request.cancel();
     }
 }

@@ -15,6 +15,7 @@
 // A node counts only the jobs that it has sent to the present registration, and forgets the
 // cancelled ones when the session resumes. The others are `isUncounted`, and are reported to it.
 import { WeftError } from './errors.js';
+import { Pending } from './pending.js';
 import { reportError } from './session.js';
 import { Slots } from './slots.js';
 
@@ -104,7 +105,7 @@ export class Job {
 }
 
 export class Jobs {
-    /** Those that are waiting or running. @type {Set<Job>} */ held = new Set();
+    /** Those that are waiting or running. @type {Pending<Job, Job>} */ held = new Pending();
     /** Called when a job is no longer held. @type {((job: Job) => void) | undefined} */ onEnd;
     /** Called with the key of a handler whose number of uncounted jobs may have changed.
      *  @type {(key: string) => void} */ onUncounted = () => {};
@@ -137,7 +138,7 @@ export class Jobs {
         const job = new Job(this, connection, key, this.#arrivedAt, timeoutMs, task);
         job.release = this.#wire.reserve();
         connection.requests.set(key, job);
-        this.held.add(job);
+        this.held.set(job, job);
         this.#timer ??= setTimeout(() => this.#sweep(), SWEEP_MS);
         this.#backlog.add(job);
         job.hasWaited = true;
@@ -199,7 +200,7 @@ export class Jobs {
      *  of some of them is still to come. @param {boolean} isSameNode */
     opened(isSameNode) {
         this.hasUnsent = false;
-        for (const job of this.held) job.isResumed = true;
+        for (const job of this.held.values()) job.isResumed = true;
         for (const slots of this.#slots.values())
             for (const job of slots.jobs)
                 if (!isSameNode || job.state === 'cancelled') this.#uncount(job);
@@ -237,11 +238,11 @@ export class Jobs {
     /** Drops the waiting jobs, and forgets the running ones, except that their streams end. */
     closed() {
         clearTimeout(this.#timer);
-        for (const job of this.held) {
+        for (const job of this.held.values()) {
             job.state = 'cancelled';
             job.task.endStream?.(() => new WeftError('SESSION_CLOSED', 'the session is closed'));
         }
-        this.held.clear();
+        this.held = new Pending();
         for (const slots of this.#slots.values()) slots.clear();
         this.#overdue.clear();
     }
@@ -300,7 +301,7 @@ export class Jobs {
 
     #sweep() {
         const now = performance.now();
-        for (const job of this.held) if (job.deadline <= now) this.cancel(job);
+        for (const job of this.held.values()) if (job.deadline <= now) this.cancel(job);
         for (const [job, end] of this.#overdue) if (end <= now) this.#freeSlot(job);
         const isNeeded = this.held.size + this.#overdue.size > 0;
         this.#timer = isNeeded ? setTimeout(() => this.#sweep(), SWEEP_MS) : undefined;

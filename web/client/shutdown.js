@@ -54,7 +54,7 @@ export class Shutdown {
         if (this.#isOver) return;
         this.#isOver = true;
         for (const timer of this.#timers) clearTimeout(timer);
-        const left = [...this.#jobs.held];
+        const left = [...this.#jobs.held.values()];
         const isComplete = left.length === 0 && !this.#jobs.hasUnsent && !this.#hasLostJobs
             && !this.#inbox.hasWork;
         const resolve = () => this.#resolve(isComplete);
