@@ -2,6 +2,19 @@
 // them first. Only what spans two chunks is copied, and large bodies, each to a buffer of its own.
 import { EMPTY, join, LARGE_BYTES, Reader, sizeOf, unshared, viewOf } from './codec.js';
 
+const { Buffer } = /** @type {any} */ (globalThis);
+const SLOT_BYTES = 8, ARRAY_SLOTS_MAX = 8192; // larger arrays would not be allocated as cheaply
+/** @type {unknown[]} */ const sink = []; // or the compiler would remove the allocations
+
+/** Allocates garbage of half the size of a body. V8 schedules its cheap collections by the
+ *  heap alone, but counts buffers towards a full one. Without this, a program that allocates little
+ *  else has a full collection for each 12 MB that it receives, which doubles its CPU time.
+ *  @param {number} size */
+function hastenScavenge(size) {
+    for (let slots = Math.ceil(size / 2 / SLOT_BYTES); slots > 0; slots -= ARRAY_SLOTS_MAX)
+        sink[0] = new Array(Math.min(slots, ARRAY_SLOTS_MAX));
+}
+
 export class ChunkReader extends Reader {
     #later; // the next one is last
 
@@ -22,7 +35,9 @@ export class ChunkReader extends Reader {
      *  @override @param {number} size */
     takeBody(size) {
         const body = super.takeBody(size);
-        return size >= LARGE_BYTES ? unshared(body) : body;
+        if (size < LARGE_BYTES) return body;
+        hastenScavenge(size);
+        return unshared(body);
     }
 
     /** Makes the next bytes contiguous. @param {number} size */
@@ -38,7 +53,8 @@ export class ChunkReader extends Reader {
             if (missing <= 0) break;
             chunk = /** @type {Uint8Array} */ (this.#later.pop());
         }
-        this.bytes = parts.length > 1 ? join(parts) : parts[0];
+        this.bytes = parts.length === 1 ? parts[0] // the parts overwrite all of a new buffer
+            : join(parts, new Uint8Array(Buffer.allocUnsafeSlow(size).buffer));
         this.data = viewOf(this.bytes);
         this.at = 0;
     }

@@ -51,11 +51,23 @@ function mask(words, size) {
     }
     const key = masks[masksUsed++], first = PAYLOAD_AT >> 2, end = first + ((size + 3) >> 2);
     words[first - 1] = key;
+    if (size >= LARGE_BYTES) return maskLarge(new BigInt64Array(words.buffer), size, key);
     for (let at = first; at < end; at += 4) {
         words[at] ^= key;
         words[at + 1] ^= key;
         words[at + 2] ^= key;
         words[at + 3] ^= key;
+    }
+    return undefined;
+}
+
+/** Masks twice as fast, but only once the compiler has optimized the BigInts away.
+ *  @param {BigInt64Array} longs @param {number} size @param {number} key */
+function maskLarge(longs, size, key) {
+    const [long] = new BigInt64Array(Int32Array.of(key, key).buffer);
+    for (let at = PAYLOAD_AT >> 3, end = (PAYLOAD_AT + size + 7) >> 3; at < end; at += 2) {
+        longs[at] ^= long;
+        longs[at + 1] ^= long;
     }
 }
 
