@@ -10,6 +10,7 @@ const PAGES = ['protocol/sessions.md', 'protocol/requests.md', 'protocol/topics.
 // Pages load the tables, so these are short, and those that the client never reads are left out.
 export const UNUSED_TABLES = ['node_address', 'setting_row', 'verdict_row', 'explanation',
     'backup_page', 'shared_document', 'shared_change'];
+const LETTERS = { uint: 'u', bool: 'f', id: 'i', text: 't', bytes: 'b', groups: 'b' };
 const BITS = { 255: 8, 65535: 16, '2^32-1': 32, '2^64-1': '' };
 
 /** Finds each message's number and the name of its fields' table, and the tables. */
@@ -43,7 +44,7 @@ function describe(table, rows) {
         const isNext = Number(tag) === Number(rows[at - 1]?.[0] ?? 0) + 1;
         const mark = { required: '!', 'must understand': '?' }[need] ?? '';
         const most = table.endsWith('_row') ? '' : BITS[limit] ?? ` ${limit}`;
-        return `${isNext ? '' : `${tag} `}${name}${mark} ${type}${most}`.trim();
+        return `${isNext ? '' : `${tag} `}${name}${mark} ${LETTERS[type]}${most}`.trim();
     }).join('\n');
 }
 
@@ -73,7 +74,8 @@ export function makeWire() {
             Object.entries(kinds).map(([name, { number, table }]) =>
                 `    ${name}: [${number}${table && `, '${table}'`}],`))
         + print('TABLES', 'A field per line: [tag] name type[bits of its limit] [limit]. The tag '
-            + 'defaults to the next one.\n *  !: required; ?: must be understood.',
+            + 'defaults to the next one.\n *  !: required; ?: must be understood.\n'
+            + ' *  u: integer; f: flag; i: id; t: text; b: bytes or groups.',
         Object.entries(tables).filter(([name]) => !UNUSED_TABLES.includes(name))
             .map(([name, rows]) => `    ${name}: \`\\\n${describe(name, rows)}\`,`))
         + print('VERBS', 'What a COMMAND does.', readVerbs(text))

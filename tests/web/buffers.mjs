@@ -23,7 +23,7 @@ for (const size of SIZES)
         const { mesh, client } = await start(context), body = filled(size, 7), buffers = new Set();
         const wrong = [];
         const take = value => {
-            if (value.buffer.byteLength !== size || value.includes(0)) wrong.push(value);
+            if (value.buffer.byteLength !== size || value.includes(0)) wrong.push(buffers.size);
             buffers.add(value.fill(0).buffer);
         };
         const subscribe = (...words) =>

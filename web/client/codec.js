@@ -4,7 +4,7 @@
 // An integer is a number while that is exact, else a bigint. Fields that are zero, false or empty
 // are absent. Bytes that were read are views of the frame they came in, so programs get them
 // only through values.js.
-import { WeftError } from './errors.js';
+import { mistake, WeftError } from './errors.js';
 import { takeBuffer } from './pool.js';
 import { KINDS, TABLES } from './wire.js';
 
@@ -37,6 +37,9 @@ const SHORT_BYTES = 80; // up to here, a loop is cheaper than a call of the enco
 export const ID_ZERO = '0000000000000000-0000000000000000'; // means none
 const ID = /^[0-9a-f]{16}-[0-9a-f]{16}$/;
 
+/** @type {Record<string, string>} */
+const TYPES = { u: 'uint', f: 'bool', i: 'id', t: 'text', b: 'bytes' };
+
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -52,9 +55,9 @@ const [PATH] = schemaOf('request').fields;
 /** @param {string} rows @returns {Schema} */
 function parseTable(rows) {
     let last = 0;
-    const fields = [...rows.matchAll(/(\d*) ?(\w+)([!?]?) ([a-z]+)(\d*) ?(\d*)/g)].map(
+    const fields = [...rows.matchAll(/(\d*) ?(\w+)([!?]?) ([a-z])(\d*) ?(\d*)/g)].map(
         ([, tag, name, need, type, bits, limit]) => ({
-            tag: last = Number(tag) || last + 1, name: intern(name), type: intern(type),
+            tag: last = Number(tag) || last + 1, name: intern(name), type: TYPES[type],
             isRequired: need === '!', isMust: need === '?',
             limit: Number(limit) || 2 ** Number(bits) - 1 || Infinity,
             seen: undefined, seenBytes: -1, seenValue: undefined,
@@ -312,7 +315,7 @@ viewOf(ENVELOPE).setUint32(0, MAGIC, true);
 
 /** Returns the text if it is a session's id, and throws otherwise. @param {string} id */
 export function checkId(id) {
-    if (!ID.test(id)) throw new WeftError('INVALID_ARGUMENT', `${id} is not a session id`);
+    if (!ID.test(id)) throw mistake(`${id} is not a session id`);
     return id;
 }
 
@@ -342,8 +345,7 @@ export class Writer {
         else this.#putFields(schema, fields);
         const fieldsBytes = this.#at - this.#from - HEADER_BYTES;
         if (fieldsBytes > FIELDS_BYTES_MAX)
-            throw new WeftError('INVALID_ARGUMENT',
-                `the fields of ${kind} have ${fieldsBytes} bytes`);
+            throw mistake(`the fields of ${kind} have ${fieldsBytes} bytes`);
         const tail = body.length >= LARGE_BYTES ? copyLarge(body) : EMPTY;
         const bodyBytes = tail.length || this.#put(body);
         const bytes = this.#bytes, data = this.#data, from = this.#from;
@@ -433,7 +435,7 @@ export class Writer {
     /** @param {Field} field @param {number | bigint} value */
     #putInteger(field, value) {
         if (!(value >= 0 && value <= field.limit) || (typeof value === 'number' && value % 1 !== 0))
-            throw new WeftError('INVALID_ARGUMENT', `${field.name} can't be ${value}`);
+            throw mistake(`${field.name} can't be ${value}`);
         const size = value < 256 ? 1 : value < 65536 ? 2 : value < 2 ** 32 ? 4 : 8;
         const at = this.#putHead(field, size);
         if (size === 8) this.#setLong(at, typeof value === 'number' ? value : BigInt(value));
@@ -458,11 +460,10 @@ export class Writer {
             this.#at -= 2 + value.length;
         }
         if (!isString && (isText || !ArrayBuffer.isView(value)))
-            throw new WeftError('INVALID_ARGUMENT',
-                `${field.name} is ${String(value).slice(0, 60)}, and must be a string`);
+            throw mistake(`${field.name} is ${String(value).slice(0, 60)}, and must be a string`);
         const bytes = isString ? encoder.encode(value) : /** @type {Uint8Array} */ (value);
         if (!(bytes.length <= field.limit) || (isText && bytes.includes(0)))
-            throw new WeftError('INVALID_ARGUMENT', `${field.name} has ${bytes.length} bytes `
+            throw mistake(`${field.name} has ${bytes.length} bytes `
                 + `or a NUL; ${field.limit} bytes without NUL are allowed`);
         const at = this.#putHead(field, bytes.length);
         this.#bytes.set(bytes, at);

@@ -2,7 +2,7 @@
 // WebSocket by itself takes the first address that accepts TCP, even if that node drains. The Host
 // header and the certificate check still use the name. Browsers offer no such choice.
 // It replaces Node's own WebSocket with that of socket.js, which is faster. Bundlers for browsers
-// take resolver.browser.js instead.
+// take browser.js instead.
 // It also finds a WebSocket's TCP connection, because Node's own class cannot abort it.
 import { NodeSocket } from './socket.js';
 

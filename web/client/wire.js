@@ -55,644 +55,645 @@ export const KINDS = {
 };
 
 /** A field per line: [tag] name type[bits of its limit] [limit]. The tag defaults to the next one.
- *  !: required; ?: must be understood. */
+ *  !: required; ?: must be understood.
+ *  u: integer; f: flag; i: id; t: text; b: bytes or groups. */
 export const TABLES = {
     client_hello: `\
-version_min! uint8
-version_max! uint8
-mesh text 128
-client_type text 128
-environment text 1024
-principal text 256
-credentials bytes 16384
-reconnect_ms uint32
-session id
-token bytes 32
-received_seq uint
-takes_packs bool
-can_move bool
-epoch uint32
-returns_at_once bool
-takes_pieces bool
-takes_deltas bool
-name? text 256
-is_fresh bool
-expiry_s? uint32
-will? groups 8192
-will_value bytes 32768
-will_delay_s uint32
-window uint16
-closes_at_limit bool
-previous id
-28 takes_addresses bool
-34 keepalive_s uint16
-takes_rechecks bool
-40 takes_large bool
-mqtt_version uint8
-resends_calls bool
-takes_mergeable bool
-takes_progress bool
-takes_any_node bool
-nodes text 2048
-ping_interval_s uint16
-takes_paths bool`,
+version_min! u8
+version_max! u8
+mesh t 128
+client_type t 128
+environment t 1024
+principal t 256
+credentials b 16384
+reconnect_ms u32
+session i
+token b 32
+received_seq u
+takes_packs f
+can_move f
+epoch u32
+returns_at_once f
+takes_pieces f
+takes_deltas f
+name? t 256
+is_fresh f
+expiry_s? u32
+will? b 8192
+will_value b 32768
+will_delay_s u32
+window u16
+closes_at_limit f
+previous i
+28 takes_addresses f
+34 keepalive_s u16
+takes_rechecks f
+40 takes_large f
+mqtt_version u8
+resends_calls f
+takes_mergeable f
+takes_progress f
+takes_any_node f
+nodes t 2048
+ping_interval_s u16
+takes_paths f`,
     client_welcome: `\
-version! uint8
-session! id
-token bytes 32
-node! text 128
-mesh text 128
-instance uint
-reconnect_ms uint32
-message_bytes_max uint32
-recovered bool
-received_seq uint
-resumed_seq uint
-takes_packs bool
-epoch uint32
-dropped bytes 16
-takes_deltas bool
-takes_emit bool
-is_resumed bool
-expiry_s uint32
-principal text 256
-acknowledges bool
-sends_progress bool
-takes_paths bool`,
+version! u8
+session! i
+token b 32
+node! t 128
+mesh t 128
+instance u
+reconnect_ms u32
+message_bytes_max u32
+recovered f
+received_seq u
+resumed_seq u
+takes_packs f
+epoch u32
+dropped b 16
+takes_deltas f
+takes_emit f
+is_resumed f
+expiry_s u32
+principal t 256
+acknowledges f
+sends_progress f
+takes_paths f`,
     client_refused: `\
-code! uint16
-text text 1024
-retry_after_ms uint32
-reason uint8`,
+code! u16
+text t 1024
+retry_after_ms u32
+reason u8`,
     property: `\
-key! text 128
-value text 4096
-is_absent bool`,
+key! t 128
+value t 4096
+is_absent f`,
     client_grant: `\
-received_seq uint
-messages_limit! uint32
-bytes_limit! uint32`,
+received_seq u
+messages_limit! u32
+bytes_limit! u32`,
     client_pong: `\
-next_bytes uint32`,
+next_bytes u32`,
     client_goodbye: `\
-reason! uint8
-text text 1024
-received_seq uint
-detach bool
-fire_will bool
-expiry_s uint32
-cause uint8
-is_drained bool`,
+reason! u8
+text t 1024
+received_seq u
+detach f
+fire_will f
+expiry_s u32
+cause u8
+is_drained f`,
     client_error: `\
-code! uint16
-text text 1024
-line uint32
-column uint32
-retry_after_ms uint32`,
+code! u16
+text t 1024
+line u32
+column u32
+retry_after_ms u32`,
     client_move: `\
-nodes text 2048
-is_optional bool`,
+nodes t 2048
+is_optional f`,
     request: `\
-path! text 1024
-type! uint8
-timeout_ms uint 300000
-is_idempotent bool
-sender id
-7 to? id
-filter? text 16384
-properties groups 32768
-13 affinity? text 256
-affinity_used text 256
-headers groups16
-parent uint
-may_hand_back bool
-21 window uint 4194304
-gap_ms uint 300000
-total_ms uint32`,
+path! t 1024
+type! u8
+timeout_ms u 300000
+is_idempotent f
+sender i
+7 to? i
+filter? t 16384
+properties b 32768
+13 affinity? t 256
+affinity_used t 256
+headers b16
+parent u
+may_hand_back f
+21 window u 4194304
+gap_ms u 300000
+total_ms u32`,
     response: `\
-outcome! uint16
-type uint8
-message text 1024
-5 sent uint32
-answered uint32
-nodes_asked uint32
-nodes_answered uint32
-10 headers groups16
-12 silent_nodes text 4096
-stranded_nodes text 4096
-stranded_sessions uint32
-run_us uint32
-wait_us uint32
-is_stream bool
-offset uint
-app_code text 64
-is_overloaded bool`,
+outcome! u16
+type u8
+message t 1024
+5 sent u32
+answered u32
+nodes_asked u32
+nodes_answered u32
+10 headers b16
+12 silent_nodes t 4096
+stranded_nodes t 4096
+stranded_sessions u32
+run_us u32
+wait_us u32
+is_stream f
+offset u
+app_code t 64
+is_overloaded f`,
     cancel: `\
-is_recall bool`,
+is_recall f`,
     stream_data: `\
-type! uint8
-offset uint
-headers groups16`,
+type! u8
+offset u
+headers b16`,
     stream_ack: `\
-consumed uint`,
+consumed u`,
     registration: `\
-kind! uint8
-path! text 1024
-keys text 512
-is_shared bool
-type uint8
-concurrency uint16
-is_sticky bool
-hands_back bool
-occupied uint16
-is_update bool
-has_share bool
-share uint 10000
-version text 64`,
+kind! u8
+path! t 1024
+keys t 512
+is_shared f
+type u8
+concurrency u16
+is_sticky f
+hands_back f
+occupied u16
+is_update f
+has_share f
+share u 10000
+version t 64`,
     spread: `\
-3 sent uint32
-5 nodes_asked uint32
-nodes_answered uint32`,
+3 sent u32
+5 nodes_asked u32
+nodes_answered u32`,
     part: `\
-session! id
-outcome! uint16
-type uint8
-message text 1024
-6 name text 256
-headers groups16
-principal text 256
-app_code text 64`,
+session! i
+outcome! u16
+type u8
+message t 1024
+6 name t 256
+headers b16
+principal t 256
+app_code t 64`,
     subscription: `\
-selector! text 1024
-wants_end bool
-last uint32
-late bool
-amendments bool
-emitted? bool
-delivery uint8
-group text 1024
-skip_own bool
-replay uint8
-tag uint
-restores bool
-only_end? bool
-keeps_pushed bool`,
+selector! t 1024
+wants_end f
+last u32
+late f
+amendments f
+emitted? f
+delivery u8
+group t 1024
+skip_own f
+replay u8
+tag u
+restores f
+only_end? f
+keeps_pushed f`,
     topic_update: `\
-path! text 1024
-type! uint8
-term! uint
-instance! uint
-n! uint
-is_snapshot bool
-is_resync bool
-number uint
-at_ms uint
-principal text 256
-session id
-from uint32
-grows bool
-is_late bool
-amends_term uint
-amends_instance uint
-amends_n uint
-is_erased bool
-base_term uint
-base_instance uint
-base_n uint
-is_emitted bool`,
+path! t 1024
+type! u8
+term! u
+instance! u
+n! u
+is_snapshot f
+is_resync f
+number u
+at_ms u
+principal t 256
+session i
+from u32
+grows f
+is_late f
+amends_term u
+amends_instance u
+amends_n u
+is_erased f
+base_term u
+base_instance u
+base_n u
+is_emitted f`,
     unsubscribed: `\
-path text 1024
-selector text 1024
-reason! uint8
-term uint
-instance uint
-n uint`,
+path t 1024
+selector t 1024
+reason! u8
+term u
+instance u
+n u`,
     topic_set: `\
-path! text 1024
-type! uint8
-policy uint8
-mode uint8
-constraint uint8
-term uint
-instance uint
-n uint
-expected_bytes uint32
-remove_with_session bool
-16 producer id
-seq uint
-after uint
-settled uint
-age_ms? uint
-key? text8
-ttl_ms? uint
-amends? bool
-is_erased bool
-is_emitted bool
-delivery uint8
-headers groups 3072
-30 notify bool
-author? text 256
-published_ms uint`,
+path! t 1024
+type! u8
+policy u8
+mode u8
+constraint u8
+term u
+instance u
+n u
+expected_bytes u32
+remove_with_session f
+16 producer i
+seq u
+after u
+settled u
+age_ms? u
+key? t8
+ttl_ms? u
+amends? f
+is_erased f
+is_emitted f
+delivery u8
+headers b 3072
+30 notify f
+author? t 256
+published_ms u`,
     topic_remove: `\
-selector text 1024`,
+selector t 1024`,
     topic_result: `\
-code! uint16
-text text 1024
-term uint
-instance uint
-n uint
-count uint32
-10 number uint
-is_final bool`,
+code! u16
+text t 1024
+term u
+instance u
+n u
+count u32
+10 number u
+is_final f`,
     topic_fetch: `\
-selector! text 1024
-limit uint32
-after text 1024
-without_values bool
-history? bool
-term uint
-instance uint
-n uint
-rules? bool
-depth? uint16`,
+selector! t 1024
+limit u32
+after t 1024
+without_values f
+history? f
+term u
+instance u
+n u
+rules? f
+depth? u16`,
     topic_rows: `\
-code! uint16
-text text 1024
-total uint32`,
+code! u16
+text t 1024
+total u32`,
     topic_row: `\
-path! text
-type! uint
-policy uint
-term! uint
-instance! uint
-n! uint
-value bytes
-value_bytes uint
-creator id
-number uint
-at_ms uint
-principal text
-session id
-last uint
-age_ms uint
-authors bool
-amended_ms uint
-ttl_ms uint`,
+path! t
+type! u
+policy u
+term! u
+instance! u
+n! u
+value b
+value_bytes u
+creator i
+number u
+at_ms u
+principal t
+session i
+last u
+age_ms u
+authors f
+amended_ms u
+ttl_ms u`,
     topic_missed: `\
-path! text 1024
-count uint
-term uint
-instance uint
-n uint
-number uint
-is_unknown bool
-is_selector bool`,
+path! t 1024
+count u
+term u
+instance u
+n u
+number u
+is_unknown f
+is_selector f`,
     topic_place: `\
-path! text 1024
-term! uint
-instance! uint
-n! uint
-number uint`,
+path! t 1024
+term! u
+instance! u
+n! u
+number u`,
     topic_rule: `\
-selector! text 1024
-last uint32
-age_ms uint
-authors bool
-is_removed bool`,
+selector! t 1024
+last u32
+age_ms u
+authors f
+is_removed f`,
     missing_topic: `\
-selector! text 1024
-session! id
-nodes text 512
-coalesced uint32`,
+selector! t 1024
+session! i
+nodes t 512
+coalesced u32`,
     emit: `\
-path! text 1024
-type! uint8
-headers groups16
-delivery uint8
-key uint
-ttl_ms uint
-retain bool
-clears bool
-is_first bool
-12 with_sender bool
-seq uint
-after uint`,
+path! t 1024
+type! u8
+headers b16
+delivery u8
+key u
+ttl_ms u
+retain f
+clears f
+is_first f
+12 with_sender f
+seq u
+after u`,
     emit_header: `\
-name text 32768
-value bytes 32768`,
+name t 32768
+value b 32768`,
     emit_result: `\
-dropped uint32`,
+dropped u32`,
     emit_delivery: `\
-path text 1024
-type uint8
-headers groups16
-origin uint
-seq uint
-ttl_ms uint
-is_retained bool
-clears bool
-12 principal text 256
-is_event bool
-16 position uint
-delivery uint8
-age_ms uint
-is_replay bool
-is_redelivery bool
-is_stub bool
-is_group bool
-tag uint`,
+path t 1024
+type u8
+headers b16
+origin u
+seq u
+ttl_ms u
+is_retained f
+clears f
+12 principal t 256
+is_event f
+16 position u
+delivery u8
+age_ms u
+is_replay f
+is_redelivery f
+is_stub f
+is_group f
+tag u`,
     emit_ack: `\
-position uint
-more uint16
-is_received bool
-key uint
-is_declined bool
-unread_from uint`,
+position u
+more u16
+is_received f
+key u
+is_declined f
+unread_from u`,
     reauthenticate: `\
-principal text 256
-credentials bytes 16384
-is_renewal bool`,
+principal t 256
+credentials b 16384
+is_renewal f`,
     authenticate: `\
-name! text 128
-principal text 256
-credentials bytes 4096
-timeout_ms! uint 300000
-session id`,
+name! t 128
+principal t 256
+credentials b 4096
+timeout_ms! u 300000
+session i`,
     decision: `\
-code! uint8
-lasts_ms uint
-claims groups 65536
-retry uint8`,
+code! u8
+lasts_ms u
+claims b 65536
+retry u8`,
     command: `\
-verb! uint8
-session id
-filter text 16384
-text text 1024
-keys text 16512
-node text 128
-limit uint32
-timeout_ms uint 300000
-includes_gone bool
-12 add_roles groups 2304
-remove_roles groups 2304
-is_conflated bool
-dry_run? bool
-expect_max? uint32
-sort text 128
-19 selector text 1024
-21 principal text 256
-age_ms uint
-versions bytes 64
-room text 1024
-permission text 128
-is_hypothetical bool
-is_paged? bool
-after id
-40 action uint8
-fire_will bool
-48 backup uint
-backup_step uint8
-52 name text 256
-address text8
-trace uint
-with_details bool
-reason? text 128
-request? uint
-trace_id? text 32
-only_failed? bool
-61 took_us? uint`,
+verb! u8
+session i
+filter t 16384
+text t 1024
+keys t 16512
+node t 128
+limit u32
+timeout_ms u 300000
+includes_gone f
+12 add_roles b 2304
+remove_roles b 2304
+is_conflated f
+dry_run? f
+expect_max? u32
+sort t 128
+19 selector t 1024
+21 principal t 256
+age_ms u
+versions b 64
+room t 1024
+permission t 128
+is_hypothetical f
+is_paged? f
+after i
+40 action u8
+fire_will f
+48 backup u
+backup_step u8
+52 name t 256
+address t8
+trace u
+with_details f
+reason? t 128
+request? u
+trace_id? t 32
+only_failed? f
+61 took_us? u`,
     result: `\
-code! uint16
-text text 1024
-session id
-node text 128
-matched uint32
-applied uint32
-failed uint32
-total uint32
-nodes_asked uint32
-nodes_answered uint32
-is_complete bool
-took_us uint
-14 state uint8
-removed uint32
-id bytes 16
-versions bytes 64
-ended uint32
-presumed_crashed text 4096
-23 silent_nodes text 4096
-is_gone bool`,
+code! u16
+text t 1024
+session i
+node t 128
+matched u32
+applied u32
+failed u32
+total u32
+nodes_asked u32
+nodes_answered u32
+is_complete f
+took_us u
+14 state u8
+removed u32
+id b 16
+versions b 64
+ended u32
+presumed_crashed t 4096
+23 silent_nodes t 4096
+is_gone f`,
     node_answer: `\
-node! text 128
-instance uint
-code! uint16
-text text 1024
-matched uint32
-applied uint32
-failed uint32
-total uint32
-took_us uint
-rows groups 1048576
-removed uint32
-has_changed_replicas bool`,
+node! t 128
+instance u
+code! u16
+text t 1024
+matched u32
+applied u32
+failed u32
+total u32
+took_us u
+rows b 1048576
+removed u32
+has_changed_replicas f`,
     role: `\
-name! text 64`,
+name! t 64`,
     session_row: `\
-id! id
-state! uint
-node text
-properties groups
-is_conflated bool
-queue_messages uint
-queue_bytes uint
-conflated_total uint
-lag_ms uint
-epoch uint
-copies uint
-selectors groups
-selectors_total uint
-rooms groups
-peak_calls uint
-peak_bytes uint
-inbox_messages uint
-inbox_bytes uint
-expiry_s uint
-24 has_stats bool
-calls uint
-received uint
-sent uint
-dropped uint
-in_flight uint
-active_ms uint
-disconnect_reason text
-oldest_ms uint
-keepalive_s uint
-will_path text
-will_value bytes
-will_type uint
-will_delivery uint
-will_retain bool
-will_delay_s uint
-grants groups
-grants_total uint
-inbox_messages_max uint
-inbox_bytes_max uint
-is_dormant bool`,
+id! i
+state! u
+node t
+properties b
+is_conflated f
+queue_messages u
+queue_bytes u
+conflated_total u
+lag_ms u
+epoch u
+copies u
+selectors b
+selectors_total u
+rooms b
+peak_calls u
+peak_bytes u
+inbox_messages u
+inbox_bytes u
+expiry_s u
+24 has_stats f
+calls u
+received u
+sent u
+dropped u
+in_flight u
+active_ms u
+disconnect_reason t
+oldest_ms u
+keepalive_s u
+will_path t
+will_value b
+will_type u
+will_delivery u
+will_retain f
+will_delay_s u
+grants b
+grants_total u
+inbox_messages_max u
+inbox_bytes_max u
+is_dormant f`,
     member_row: `\
-name! text
-zone text
-version text
-address text
-instance uint
-incarnation uint
-state! uint
-sessions uint
-lag_us uint
-rtt_us uint
-is_self bool
-is_link_failed bool`,
+name! t
+zone t
+version t
+address t
+instance u
+incarnation u
+state! u
+sessions u
+lag_us u
+rtt_us u
+is_self f
+is_link_failed f`,
     handler_row: `\
-kind! uint
-path! text
-node text
-session! id
-state uint
-in_flight uint
-requests uint
-errors uint
-mean_us uint
-p99_us uint
-last_error text
-concurrency uint
-reserved uint
-refused uint
-subject uint
-waiting uint
-queued uint
-is_silent bool
-has_share bool
-share uint
-version text
-principal text
-address text`,
+kind! u
+path! t
+node t
+session! i
+state u
+in_flight u
+requests u
+errors u
+mean_us u
+p99_us u
+last_error t
+concurrency u
+reserved u
+refused u
+subject u
+waiting u
+queued u
+is_silent f
+has_share f
+share u
+version t
+principal t
+address t`,
     status_row: `\
-is_ready bool
-members uint
-sessions uint
-handlers uint
-sessions_here uint
-members_hash uint
-directory_hash uint
-topics_hash uint
-behind uint
-topics uint
-topics_full uint
-rights_hash uint
-copies_due uint
-shared_versions bytes
-shared_is_refused bool
-wall_ms uint
-everyone text
-named_due uint
-min_members uint
-24 hints uint
-syncs_always bool
-overdue uint
-expected text
-links_failed uint
-reports_conditions bool
-conditions groups
-33 uneven text
-uneven_remedy text`,
+is_ready f
+members u
+sessions u
+handlers u
+sessions_here u
+members_hash u
+directory_hash u
+topics_hash u
+behind u
+topics u
+topics_full u
+rights_hash u
+copies_due u
+shared_versions b
+shared_is_refused f
+wall_ms u
+everyone t
+named_due u
+min_members u
+24 hints u
+syncs_always f
+overdue u
+expected t
+links_failed u
+reports_conditions f
+conditions b
+33 uneven t
+uneven_remedy t`,
     condition_row: `\
-name! text
-summary text
-detail text
-remedy text
-is_critical bool
-is_pending bool`,
+name! t
+summary t
+detail t
+remedy t
+is_critical f
+is_pending f`,
     counter_row: `\
-name! text
-value uint`,
+name! t
+value u`,
     log_line_row: `\
-number! uint
-at_ms uint
-level uint
-event! text
-fields text`,
+number! u
+at_ms u
+level u
+event! t
+fields t`,
     trace_row: `\
-event! text
-at_ms uint
-session id
-principal text
-name text
-address text
-transport text
-path text
-reason text
-detail text
-group text
-delivery uint
-position uint
-count uint
-bytes uint
-type uint
-payload bytes
-cause uint
-request uint
-traceparent text
-worker id
-worker_principal text
-worker_name text
-worker_node text
-took_us uint
-waited_us uint
-travelled_us uint
-ran_us uint
-is_timed bool
-ahead uint
-retries uint`,
+event! t
+at_ms u
+session i
+principal t
+name t
+address t
+transport t
+path t
+reason t
+detail t
+group t
+delivery u
+position u
+count u
+bytes u
+type u
+payload b
+cause u
+request u
+traceparent t
+worker i
+worker_principal t
+worker_name t
+worker_node t
+took_us u
+waited_us u
+travelled_us u
+ran_us u
+is_timed f
+ahead u
+retries u`,
     listen: `\
-what! uint8
-filter text 16384
-keys text 16512
-9 room text 1024`,
+what! u8
+filter t 16384
+keys t 16512
+9 room t 1024`,
     event: `\
-what! uint8
-event! uint8
-node text 128
-zone text 128
-instance uint
-sequence uint
-session id
-state uint8
-reason uint8
-is_resync bool
-14 is_last bool
-16 room text 1024
-users uint32
-grace_ms uint32`,
+what! u8
+event! u8
+node t 128
+zone t 128
+instance u
+sequence u
+session i
+state u8
+reason u8
+is_resync f
+14 is_last f
+16 room t 1024
+users u32
+grace_ms u32`,
     room_user: `\
-principal text 256
-session id
-sessions uint32
-type uint8
-data bytes 512`,
+principal t 256
+session i
+sessions u32
+type u8
+data b 512`,
     room_row: `\
-room! text
-users uint`,
+room! t
+users u`,
     grant_record: `\
-principal text 1048576
-revision uint
-grants groups 1048576`,
+principal t 1048576
+revision u
+grants b 1048576`,
     grant_list: `\
-name text 1048576
-values groups 1048576`,
+name t 1048576
+values b 1048576`,
     grant_value: `\
-value text 1048576`,
+value t 1048576`,
     grant_query: `\
-principal text 1048576
-after text 1048576`,
+principal t 1048576
+after t 1048576`,
 };
 
 /** What a COMMAND does. */

@@ -31,5 +31,7 @@ function bundle(target) {
 
 const page = readFileSync(await bundle('web'), 'utf8');
 if (page.includes('WEFT_BIN')) throw new Error("a page's bundle has the helper for tests");
+if (/sec-websocket-key|AsyncResource/.test(page))
+    throw new Error("a page's bundle has code for Node.js");
 const found = execFileSync(process.execPath, [await bundle('node26')], { encoding: 'utf8' });
 if (found !== 'function\n') throw new Error(`a server's bundle does not load: ${found}`);
