@@ -121,6 +121,7 @@ struct bench_settings {
     /* of req: */
     const char *affinity; /* NULL: requests have no key */
     uint32_t keys;        /* random ones; 0: `affinity` is the key */
+    uint32_t subpaths; /* each request goes to one of so many paths below the handler's; 0: to it */
     struct weft_header headers[BENCH_PROPERTIES];
     uint32_t headers_count;
     struct bench_pool pool; /* also of nats */

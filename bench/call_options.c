@@ -1,4 +1,4 @@
-/* call_options.c - sends requests with the key and headers of --affinity and --header. */
+/* call_options.c - sends requests as --affinity, --header and --subpaths ask. */
 #include "bench/call_options.h"
 
 #include <inttypes.h>
@@ -6,6 +6,7 @@
 
 #include "bench/draw.h"
 #include "client/weft_requests.h"
+#include "proto/request.h"
 
 uint32_t call_options_key_index(const struct bench_settings *settings, uint64_t number)
 {
@@ -17,6 +18,13 @@ enum weft_error call_options_request(const struct bench_settings *settings, uint
                                      const struct weft_value *value, weft_response_fn *callback,
                                      void *user)
 {
+    [[gnu::uninitialized]] char subpath[PATH_BYTES_MAX + 16];
+    if (settings->subpaths > 0) {
+        double draw = draw_uniform(settings->seed, DRAW_SUBPATH, number);
+        snprintf(subpath, sizeof subpath, "%s/%" PRIu32, path,
+                 (uint32_t)(draw * settings->subpaths));
+        path = subpath;
+    }
     if (settings->affinity == NULL && settings->headers_count == 0)
         return weft_request(client, path, value, NULL, callback, user, NULL);
     char key[16];

@@ -1,4 +1,4 @@
-/* call_options.h - sends requests with the key and headers of --affinity and --header. */
+/* call_options.h - sends requests as --affinity, --header and --subpaths ask. */
 #ifndef WEFT_BENCH_CALL_OPTIONS_H
 #define WEFT_BENCH_CALL_OPTIONS_H
 

@@ -15,6 +15,7 @@ enum pool_key {
     KEY_CALLER_NODES,
     KEY_AFFINITY,
     KEY_HEADER,
+    KEY_SUBPATHS,
 };
 
 enum { JOBS_MAX = 1000, KEYS_MAX = 10000000, CALLERS_MAX = 4000 };
@@ -45,6 +46,8 @@ static const struct argp_option options[] = {
     {"affinity", KEY_AFFINITY, "KEY", 0,
      "the affinity key of every request, or as random:N one of N keys", 0},
     {"header", KEY_HEADER, "NAME=VALUE", 0, "a header of every request; may be repeated", 0},
+    {"subpaths", KEY_SUBPATHS, "N", 0,
+     "append one of N random IDs to each request's path, as in orders/17", 0},
     {0},
 };
 
@@ -151,6 +154,9 @@ static error_t parse_option(int key, char *text, struct argp_state *state)
     case KEY_AFFINITY:
         parse_affinity(state, text, settings);
         return 0;
+    case KEY_SUBPATHS:
+        settings->subpaths = (uint32_t)argument_number(state, text, "--subpaths", 1, KEYS_MAX);
+        return 0;
     case KEY_HEADER:
         parse_header(state, text, settings);
         return 0;
@@ -166,8 +172,8 @@ const char *pool_settings_validate(const struct bench_settings *settings)
     const struct bench_pool *pool = &settings->pool;
     bool is_req = bench_is(settings, "req");
     if (!is_req && (settings->affinity != NULL || settings->headers_count > 0 ||
-                    pool->declares_concurrency || pool->replace_ns > 0))
-        return "--affinity, --header, --concurrency and --replace are options of req";
+                    settings->subpaths > 0 || pool->declares_concurrency || pool->replace_ns > 0))
+        return "--affinity, --header, --subpaths, --concurrency and --replace are options of req";
     if (pool->workers == 0)
         return pool->has_options ? "--service-time, --jobs, --concurrency, --failing, --replace, "
                                    "--phases and --caller-nodes need --pool"

@@ -45,7 +45,7 @@ struct client_hello {
     struct span token;
     uint64_t received_seq; /* resuming: as in GRANT */
     bool takes_packs;      /* the client understands REQUESTS */
-    bool takes_paths;      /* and MESSAGE_HAS_PATHS in them */
+    bool takes_paths;      /* and those with paths or numbers */
     bool can_move;         /* resuming: the session may continue at another node */
     uint32_t epoch;        /* resuming: of the last WELCOME */
     bool returns_at_once;  /* the client reconnects as soon as its connection is lost */
@@ -88,7 +88,7 @@ struct client_welcome {
     uint64_t received_seq; /* resumed: numbered messages of the client that the node has received */
     uint64_t resumed_seq;  /* resumed: number of the last message before the node's next one */
     bool takes_packs;      /* the node understands REQUESTS and RESPONSES */
-    bool takes_paths;      /* and MESSAGE_HAS_PATHS in them */
+    bool takes_paths;      /* and those with paths or numbers */
     uint32_t epoch;        /* counts the session's hosts, from 0 */
     struct span dropped;   /* bit i % 8 of byte i / 8: the node dropped property i of HELLO */
     bool takes_deltas;     /* the node may send deltas */

@@ -51,6 +51,7 @@ static inline size_t head_decode(struct reader *frame, struct message *message)
     message->flags = (uint8_t)(first >> MESSAGE_FLAGS_BIT);
     message->correlation = reader_u64(&header);
     message->fields = reader_span(frame, fields_bytes_of(first));
+    message->path = (struct span){};
     return body_bytes_of(first);
 }
 
@@ -93,6 +94,7 @@ bool message_next(struct reader *frame, struct message *message, enum error *err
     message->fields =
         span_of(fields_bytes > 0 ? &rest.data[MESSAGE_HEADER_BYTES] : NULL, fields_bytes);
     message->body = span_of(body_bytes > 0 ? &rest.data[head_bytes] : NULL, body_bytes);
+    message->path = (struct span){};
     return true;
 }
 

@@ -25,7 +25,9 @@ enum message_flag {
     /* Only to a client with `takes_mergeable`: */
     MESSAGE_MERGEABLE = 2,   /* an UPDATE that the path's next one replaces, if that has it too */
     MESSAGE_UNCONFLATED = 4, /* conflation is off for it and for the rest of the frame */
-    MESSAGE_HAS_PATHS = 8,   /* REQUESTS, only to a receiver with `takes_paths`: see pack.h */
+    /* Only to a receiver with `takes_paths`; see pack.h: */
+    MESSAGE_HAS_PATHS = 8,    /* of REQUESTS */
+    MESSAGE_HAS_NUMBERS = 16, /* of RESPONSES */
 };
 
 struct message {
@@ -34,6 +36,7 @@ struct message {
     uint64_t correlation;
     struct span fields;
     struct span body;
+    struct span path; /* of a request from a pack with paths: it replaces that of the fields */
 };
 
 /* Writes header and fields. The caller then writes exactly body_bytes of body.

@@ -77,6 +77,7 @@ static bool store_hello(struct weft_client *client, const struct weft_options *o
         .version_max = WIRE_VERSION_MAX,
         .takes_large = true,
         .takes_packs = true,
+        .takes_paths = true,
         .takes_pieces = true,
         .takes_deltas = true,
         .takes_mergeable = true,

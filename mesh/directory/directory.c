@@ -768,6 +768,12 @@ size_t directory_find_handlers(struct directory *directory, enum handler_kind ki
                                  entries, max);
 }
 
+const struct handler_path *directory_find_path(struct directory *directory, struct span path,
+                                               bool *is_leaf)
+{
+    return directory_search_nearest(&directory->index, path, is_leaf);
+}
+
 bool directory_find_worker(const struct directory *directory, struct span path,
                            struct session_id session, struct handler_entry *entry)
 {

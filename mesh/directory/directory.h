@@ -82,6 +82,12 @@ const struct handler_path *directory_registered_at(const struct directory *direc
  * directory may change in between. */
 const struct handler_path *directory_next_path(const struct directory *directory, uint32_t *cursor);
 
+/* Returns the most specific path at or above this one that has a registration, live or not, or
+ * nullptr. Paths with the same result have the same handlers. Request handlers only. Sets *is_leaf
+ * if all paths below the result are known to have it too. */
+const struct handler_path *directory_find_path(struct directory *directory, struct span path,
+                                               bool *is_leaf);
+
 /* Returns one such registration of OWNERSHIP_KIND_NAME. handler_index_next_name finds others. */
 const struct handler *directory_first_name(const struct directory *directory, struct span path);
 

@@ -90,6 +90,20 @@ size_t directory_search_path(struct directory_index *index, struct random *rando
     return search.count;
 }
 
+const struct handler_path *directory_search_nearest(struct directory_index *index, struct span path,
+                                                    bool *is_leaf)
+{
+    for (; path.bytes > 0; path = path_parent(path)) {
+        const struct handler_path *at =
+            handler_index_at_cached(&index->handlers, HANDLER_REQUEST, path);
+        if (at != nullptr) {
+            *is_leaf = handler_index_is_leaf(&index->handlers, path);
+            return at;
+        }
+    }
+    return nullptr;
+}
+
 /* Returns whether this version knows the path's kind. Later kinds sort after all known ones. */
 static bool is_known(const struct handler_path *path)
 {

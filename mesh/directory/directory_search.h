@@ -16,4 +16,8 @@ bool directory_search_next(struct directory_index *index, uint64_t *cursor, enum
 /* Describes one registration. */
 struct handler_entry directory_search_entry(const struct handler *handler);
 
+/* Implements directory_find_path. */
+const struct handler_path *directory_search_nearest(struct directory_index *index, struct span path,
+                                                    bool *is_leaf);
+
 #endif

@@ -10,6 +10,7 @@
 #include "mesh/base/require.h"
 #include "mesh/base/slots.h"
 #include "mesh/directory/directory_shard.h"
+#include "proto/path.h"
 
 enum { RUNS = 32 }; /* run i holds 2^i paths: more than there can be */
 
@@ -205,6 +206,25 @@ const struct handler_path *handler_index_at_cached(struct handler_index *handler
     return found;
 }
 
+static size_t ancestor_of(const struct handler_index *handlers, struct span path)
+{
+    return key_of(handlers, HANDLER_REQUEST, path).low % HANDLER_INDEX_ANCESTORS;
+}
+
+bool handler_index_is_leaf(const struct handler_index *handlers, struct span path)
+{
+    return handlers->below[ancestor_of(handlers, path)] == 0;
+}
+
+static void count_ancestors(struct handler_index *handlers, const struct handler_path *path,
+                            int change)
+{
+    if (path->kind != HANDLER_REQUEST)
+        return;
+    for (struct span at = path_parent(text_of(path)); at.bytes > 0; at = path_parent(at))
+        handlers->below[ancestor_of(handlers, at)] += (uint32_t)change;
+}
+
 static size_t path_record_bytes(size_t text_bytes)
 {
     return sizeof(struct handler_path) + text_bytes;
@@ -224,6 +244,7 @@ static struct handler_path *path_add(struct handler_index *handlers, uint8_t kin
     bool is_numbered = slots_add(&handlers->paths, path, &path->number);
     if (is_numbered && hashmap_put(&handlers->by_path, key, path->number)) {
         push_path(&handlers->unordered, path);
+        count_ancestors(handlers, path, 1);
         return path;
     }
     if (is_numbered)
@@ -248,6 +269,7 @@ static void path_remove(struct handler_index *handlers, struct handler_path *pat
     }
     unlist_path(path->is_ordered ? &handlers->ordered : &handlers->unordered, path);
     slots_remove(&handlers->paths, path->number);
+    count_ancestors(handlers, path, -1);
     if (handlers->last_found == path)
         handlers->last_found = NULL;
     memory_free(handlers->memory, MEMORY_DIRECTORY, path->at, path->capacity * sizeof path->at[0]);

@@ -65,6 +65,8 @@ struct handler {
     uint8_t data[]; /* the path, then the value */
 };
 
+enum { HANDLER_INDEX_ANCESTORS = 512 };
+
 struct handler_index {
     struct memory *memory;
     struct slots paths;     /* struct handler_path */
@@ -76,6 +78,8 @@ struct handler_index {
     uint64_t handler_changes; /* the same for handlers, and for announcements of their moves */
     uint32_t moving;          /* such announcements, in shards of any visibility */
     struct registration_observer observer;
+    uint32_t
+        below[HANDLER_INDEX_ANCESTORS]; /* paths of request handlers, by hash of each ancestor */
 };
 
 void handler_index_init(struct handler_index *handlers, struct memory *memory, uint64_t salt);
@@ -126,6 +130,9 @@ const struct handler_path *handler_index_at(const struct handler_index *handlers
 /* Like handler_index_at, but tries the previous result first. */
 const struct handler_path *handler_index_at_cached(struct handler_index *handlers, uint8_t kind,
                                                    struct span path);
+
+/* Returns true only if no request handler has a path below this one; mostly also the converse. */
+bool handler_index_is_leaf(const struct handler_index *handlers, struct span path);
 
 /* Returns the first path in the order of kind and path; others follow by `next`. The first call
  * after a change sorts the new paths: O(n log n). */

@@ -13,6 +13,8 @@
 #include "mesh/presence/room_members.h"
 #include "mesh/presence/room_watchers.h"
 #include "mesh/requests/registrations.h"
+#include "mesh/requests/request_batch.h"
+#include "mesh/requests/request_packs.h"
 #include "mesh/requests/requests.h"
 #include "mesh/requests/response_streams.h"
 #include "mesh/requests/responses.h"
@@ -27,6 +29,8 @@
 #include "mesh/write_timeouts.h"
 #include "proto/kind.h"
 #include "proto/pack.h"
+
+enum { BATCHED_REQUEST_WORK = 2 }; /* 0.2 us, in units of outbox_charge */
 
 /* Returns whether the frame comes from a node that took this port for a gossip port. */
 static bool is_from_node(struct span bytes)
@@ -332,7 +336,7 @@ static struct session *process_pack(struct mesh *mesh, struct session *session, 
         if (!is_request &&
             responses_pack(&mesh->services->requests, INFLIGHT_AT_SESSION, session->slot, &rest))
             return pump_events(mesh, session, connection, pack);
-        if (is_request && requests_pack_from_session(&mesh->services->requests, session, &rest)) {
+        if (is_request && request_packs_from_session(&mesh->services->requests, session, &rest)) {
             session = pump_events(mesh, session, connection, pack);
             continue;
         }
@@ -361,17 +365,84 @@ static struct session *resume_pack(struct mesh *mesh, struct session *session, u
     return process_pack(mesh, session, connection, &rest);
 }
 
+static void count_message(struct mesh *mesh, struct session *session, const struct message *message,
+                          uint32_t packed)
+{
+    count(&mesh->context, COUNTER_client_messages_in);
+    keepalive_acknowledge(mesh->sessions, session, message);
+    message_tap_received(mesh->sessions, session, message, packed);
+}
+
 /* Handles a message. Returns the session if it is still open. */
 static struct session *accept_message(struct mesh *mesh, struct session *session,
                                       uint32_t connection, const struct message *message)
 {
-    count(&mesh->context, COUNTER_client_messages_in);
-    keepalive_acknowledge(mesh->sessions, session, message);
     uint32_t packed = receive_single_kind(message->kind) != 0 ? pack_count(message) : 0;
-    message_tap_received(mesh->sessions, session, message, packed);
+    count_message(mesh, session, message, packed);
     if (packed > 0)
         return process_pack(mesh, session, connection, message);
     return process_message(mesh, session, connection, message);
+}
+
+/* Adds the requests of a message to a batch. Returns false, and leaves those in *message that it
+ * could not add, if there are any. */
+static bool add_to_batch(struct request_batch *batch, struct message *message)
+{
+    struct message rest = *message, first;
+    if (message->kind == KIND_REQUEST)
+        return request_batch_add(batch, message);
+    while (pack_next(&rest, KIND_REQUEST, &first)) {
+        if (!request_batch_add(batch, &first))
+            return false;
+        message->correlation = rest.correlation;
+        message->body = rest.body;
+    }
+    return true;
+}
+
+/* Handles an accepted message of requests, together with those that follow it in the frame and need
+ * no check of the backlog. Each of them may be refused, so together they stay below the threshold of
+ * that check. Clears *may_batch if the frame's further requests are unlikely to gain. */
+[[gnu::noinline]] static struct session *accept_batch(struct mesh *mesh, struct session *session,
+                                                      uint32_t connection, struct message message,
+                                                      struct reader *frame, bool *may_batch)
+{
+    MEMORY_UNINITIALIZED struct request_batch batch;
+    enum error error;
+    uint32_t count_max = backlog_must_check(session, &message)
+                             ? 0
+                             : session->admission_threshold - session->outbound.others;
+    uint32_t packed = message.kind == KIND_REQUESTS ? pack_count(&message) : 1;
+    *may_batch =
+        packed > 0 && request_batch_begin(&batch, &mesh->services->requests, session, &message,
+                                          count_max > packed ? count_max : packed);
+    if (!*may_batch)
+        return accept_message(mesh, session, connection, &message);
+    for (struct reader rest = *frame;; *frame = rest) {
+        count_message(mesh, session, &message, packed);
+        *may_batch = add_to_batch(&batch, &message);
+        struct message next;
+        if (!*may_batch || session->phase != SESSION_PHASE_OPEN ||
+            !message_next(&rest, &next, &error) || (packed = request_batch_fit(&batch, &next)) == 0)
+            break;
+        message = next;
+    }
+    request_batch_end(&batch);
+    outbox_charge(mesh->context.outbox, batch.count * BATCHED_REQUEST_WORK);
+    session = pump_events(mesh, session, connection, &message);
+    if (*may_batch || session == nullptr)
+        return session;
+    return message.kind == KIND_REQUESTS ? process_pack(mesh, session, connection, &message)
+                                         : process_message(mesh, session, connection, &message);
+}
+
+static inline bool should_batch(const struct mesh *mesh, const struct session *session,
+                                const struct message *message, const struct reader *frame)
+{
+    bool may_be_joined = frame->left > 0 && !backlog_must_check(session, message);
+    return (message->kind == KIND_REQUEST || message->kind == KIND_REQUESTS) &&
+           (may_be_joined || !pack_is_uniform(message)) && session->supports_packs &&
+           !backlog_paces_scans(&mesh->backlog) && request_batch_is_worthwhile(message, *frame);
 }
 
 static void handle_hello(struct mesh *mesh, const struct mesh_input *input,
@@ -527,10 +598,7 @@ static struct session *apply_rate_limit(struct mesh *mesh, const struct mesh_inp
                                         struct session *session, const struct message *message,
                                         enum backlog_verdict verdict)
 {
-    count(&mesh->context, COUNTER_client_messages_in);
-    keepalive_acknowledge(mesh->sessions, session, message);
-    message_tap_received(mesh->sessions, session, message,
-                         message->kind == KIND_REQUESTS ? pack_count(message) : 0);
+    count_message(mesh, session, message, message->kind == KIND_REQUESTS ? pack_count(message) : 0);
     return verdict == BACKLOG_SPLIT ? split_pack(mesh, input, session, message)
                                     : reject_over_limit(mesh, session, input->connection, message);
 }
@@ -627,7 +695,7 @@ static bool process_messages(struct mesh *mesh, const struct mesh_input *input,
             return false;
     }
     size_t left = frame->left;
-    bool is_stale = input->late_ns >= SET_BEGIN_MS * MS_NS;
+    bool is_stale = input->late_ns >= SET_BEGIN_MS * MS_NS, may_batch = true;
     if (session != NULL)
         rate_limits_advance(&session->rate, context_now_s(&mesh->context));
     for (; session != NULL && message_next(frame, &message, &error); left = frame->left) {
@@ -648,7 +716,9 @@ static bool process_messages(struct mesh *mesh, const struct mesh_input *input,
                                        : backlog_must_check(session, &message)
                                            ? backlog_check(mesh, input, session, &message)
                                            : BACKLOG_ACCEPT;
-        if (verdict == BACKLOG_ACCEPT)
+        if (verdict == BACKLOG_ACCEPT && may_batch && should_batch(mesh, session, &message, frame))
+            session = accept_batch(mesh, session, input->connection, message, frame, &may_batch);
+        else if (verdict == BACKLOG_ACCEPT)
             session = accept_message(mesh, session, input->connection, &message);
         else if (verdict != BACKLOG_HOLD)
             session = apply_rate_limit(mesh, input, session, &message, verdict);

@@ -118,8 +118,8 @@ static enum error dispatch_service_message(struct mesh *mesh, uint64_t sender,
     }
 }
 
-/* Handles a pack as a whole. If that is not possible, handles its first message alone and tries
- * again: the rest can often follow it. */
+/* Handles a pack as a whole, or else its messages singly. Once the first responses have been handled,
+ * the rest may still answer a whole pack. */
 static enum error process_pack(struct mesh *mesh, uint64_t sender, const struct message *pack)
 {
     struct message rest = *pack, first;
@@ -127,7 +127,8 @@ static enum error process_pack(struct mesh *mesh, uint64_t sender, const struct 
     enum error error = pack_count(pack) > 0 ? ERROR_OK : ERROR_INVALID_MESSAGE;
     while (error == ERROR_OK && rest.body.bytes > 0) {
         const struct node *node = peers_sender(&mesh->services->peers, sender);
-        if (node != NULL && (is_request ? forwarded_pack(&mesh->services->requests, node, &rest)
+        if (node != NULL && (is_request ? rest.body.bytes == pack->body.bytes &&
+                                              forwarded_pack(&mesh->services->requests, node, &rest)
                                         : responses_pack(&mesh->services->requests,
                                                          INFLIGHT_AT_NODE, node->slot, &rest)))
             break;

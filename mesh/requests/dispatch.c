@@ -36,6 +36,7 @@ static struct cached_route *begin_route(struct requests *requests, const struct 
     struct cached_route *route = &requests->route_cache->route;
     route_cache_clear(requests->route_cache); /* the cached route is overwritten */
     route->load_max = UINT32_MAX;
+    route->is_transient = payload->is_transient;
     route->selection = inflight->selection;
     route->request = (struct request){
         .path = payload->path,
@@ -101,12 +102,13 @@ enum error dispatch_by_route(struct requests *requests, struct inflight *infligh
         return ERROR_LIMIT_REACHED;
     struct outgoing message = {
         .kind = kind_of(inflight),
-        .flags = MESSAGE_WANTS_ANSWER,
+        .flags = MESSAGE_WANTS_ANSWER | inflight_pack_flags(inflight),
         .correlation = inflight_number(inflight),
         .schema = route->encoded.bytes > 0 ? NULL : &request_schema,
         .fields = &route->request,
         .encoded_fields = route->encoded,
         .body = body,
+        .is_copied = route->is_transient,
         .consumes_credit = true,
     };
     enum error error = send_queue_send(route->queue, &message);
@@ -345,11 +347,13 @@ static bool append_copy(struct context *context, struct reclaim_list *list,
     struct reclaimed *reclaimed = arena_new(&context->scratch, sizeof *reclaimed);
     struct span fields = arena_copy(&context->scratch, message->fields);
     struct span body = arena_copy(&context->scratch, message->body);
-    if (reclaimed == NULL || fields.data == NULL || body.data == NULL)
+    struct span path = arena_copy(&context->scratch, message->path);
+    if (reclaimed == NULL || fields.data == NULL || body.data == NULL || path.data == nullptr)
         return false;
     reclaimed->message = *message;
     reclaimed->message.fields = fields;
     reclaimed->message.body = body;
+    reclaimed->message.path = path;
     *list->end = reclaimed;
     list->end = &reclaimed->next;
     return true;

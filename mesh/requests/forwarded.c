@@ -170,7 +170,7 @@ enum error forwarded_request(struct requests *requests, struct node *node,
     if (route_cache_matches(route_cache, INFLIGHT_AT_NODE, node->slot, message))
         return route_cached_from_node(requests, node, message);
     route_cache_clear(route_cache);
-    enum error error = schema_decode(&request_schema, message->fields, &request);
+    enum error error = request_read(message, &request);
     if (error != ERROR_OK)
         return error;
     bool is_to_filter = request.filter.bytes > 0;
@@ -221,10 +221,91 @@ enum error forwarded_request(struct requests *requests, struct node *node,
     return ERROR_OK;
 }
 
+/* ---- packs ---- */
+
+/* Returns the handler that the pack's node has chosen, if it can take the pack at once. */
+static struct local_handler *find_pack_handler(struct requests *requests,
+                                               const struct message *pack,
+                                               const struct request *request, struct span path)
+{
+    const struct session *session = sessions_find(requests->env.sessions, request->handler);
+    if (session == nullptr || !sessions_is_attached(session) || !session->supports_packs ||
+        (!pack_is_uniform(pack) && !session->supports_paths))
+        return nullptr;
+    struct local_handler *handler =
+        local_handlers_find_above(requests->local_handlers, session->slot, HANDLER_REQUEST, path);
+    return handler != nullptr && !handler->is_away && handler->concurrency == 0 ? handler : nullptr;
+}
+
+/* Lists the paths of a pack. Returns nullptr without memory, or unless the handler serves each. */
+static struct pack_members *list_paths(struct requests *requests, const struct message *pack,
+                                       struct span registered)
+{
+    MEMORY_UNINITIALIZED struct span paths[PACK_MESSAGES_MAX];
+    struct message rest = *pack, first;
+    uint32_t count = 0, bytes = 0;
+    for (; pack_next(&rest, KIND_REQUEST, &first); count++) {
+        if (path_parse(first.path, &paths[count]) != ERROR_OK ||
+            paths[count].bytes != first.path.bytes || !path_is_at_or_above(registered, first.path))
+            return nullptr;
+        bytes += (uint32_t)first.path.bytes;
+    }
+    struct pack_members *members = pack_members_new(&requests->env.context->memory, bytes);
+    for (uint32_t i = 0; members != nullptr && i < count; i++)
+        pack_members_add(members, i, paths[i]);
+    return members;
+}
+
+/* Decodes the fields of a pack. Returns false unless its requests are plain and still in time. */
+static bool decode_pack(struct requests *requests, const struct message *pack,
+                        struct request *request, struct payload *payload)
+{
+    if (schema_decode(&request_schema, pack->fields, request) != ERROR_OK ||
+        !session_id_is_none(request->to) || request->filter.bytes > 0 || request->window != 0 ||
+        request->lineage != 0 || request->trace_key != 0 || request->timeout_ms == 0 ||
+        !requests_pack_is_valid(request->type, pack))
+        return false;
+    *payload = (struct payload){.type = request->type,
+                                .body = pack->body,
+                                .properties = request->properties,
+                                .headers = request->headers,
+                                .affinity = request->affinity_used};
+    request->timeout_ms =
+        peer_clock_left_ms(requests->env.context, request->timeout_ms, request->until_ms);
+    return request->timeout_ms > 0 && path_parse(request->path, &payload->path) == ERROR_OK;
+}
+
 bool forwarded_pack(struct requests *requests, const struct node *node, const struct message *pack)
 {
-    uint32_t count =
-        route_cache_pack_count(requests->route_cache, INFLIGHT_AT_NODE, node->slot, pack);
-    return count >= 2 && (pack->correlation & INFLIGHT_NUMBER_FOREIGN) == 0 &&
-           requests_route_pack(requests, INFLIGHT_AT_NODE, node->slot, node->instance, pack, count);
+    struct inflight_table *table = requests->table;
+    struct request request;
+    struct payload payload;
+    struct local_handler *handler;
+    struct pack_members *members = nullptr;
+    uint64_t first = pack->correlation;
+    uint32_t count = pack_count(pack);
+    if (count < 2 || first == 0 || (first & INFLIGHT_NUMBER_FOREIGN) != 0 ||
+        !decode_pack(requests, pack, &request, &payload) ||
+        (handler = find_pack_handler(requests, pack, &request, payload.path)) == nullptr ||
+        !inflight_are_free(table, INFLIGHT_AT_NODE, node->instance, first, count) ||
+        (!pack_is_uniform(pack) &&
+         (members = list_paths(requests, pack, local_handlers_path(handler))) == nullptr))
+        return false;
+    struct inflight *inflight = inflight_alloc_pack(table, INFLIGHT_AT_NODE, node->slot,
+                                                    node->instance, first, count, members);
+    if (inflight == nullptr)
+        return false;
+    inflight->sender = request.sender;
+    inflight->is_idempotent = request.is_idempotent;
+    if (payload.affinity.bytes > 0)
+        inflight->selection.affinity = affinity_hash(payload.affinity);
+    dispatch_deadline(requests, inflight, request.timeout_ms);
+    local_handlers_add_forwarder(handler, node->instance, requests->env.context->now_ns);
+    if (dispatch_to_handler(requests, inflight, &payload, handler) != ERROR_OK) {
+        inflight_release(table, inflight);
+        return false;
+    }
+    request_trace_begin_forwarded(requests, inflight, payload.path,
+                                  request_trace_find_parent(requests, payload.headers), 0);
+    return true;
 }

@@ -10,7 +10,8 @@
 enum error forwarded_request(struct requests *requests, struct node *node,
                              const struct message *message);
 
-/* Handles a whole pack from a node, as requests_pack_from_session does. */
+/* Delivers a node's pack as one entry and one message. Returns false, and changes nothing, if its
+ * requests must be handled singly. */
 bool forwarded_pack(struct requests *requests, const struct node *node, const struct message *pack);
 
 /* Reroutes another node's reclaimed request to another local handler, or returns it. */

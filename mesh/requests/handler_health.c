@@ -17,7 +17,7 @@
 #define TRIAL_NS (5000 * MS_NS)
 #define TRIAL_NS_MAX (30000 * MS_NS)
 
-/* The pace is the mean over a window, per PACE_NS. It is valid during the next two windows. */
+/* The pace is the mean over a window, per PACE_NS, and the peak is the window's best PACE_NS. */
 #define PACE_NS (5 * MS_NS)
 #define PACE_WINDOW_NS (25 * MS_NS)
 
@@ -25,7 +25,7 @@
 #define UNUSED_NS (300000 * MS_NS) /* the longest timeout of a request */
 
 enum {
-    RECORDS_MAX = 1 << 18, /* 30 MiB; further handlers count as healthy */
+    RECORDS_MAX = 1 << 18, /* 36 MiB; further handlers count as healthy */
     LATENCY_DECAY = 16,    /* each answer lowers the recent maximum by this fraction */
     MEAN_WEIGHT = 16,      /* and makes up this fraction of the mean */
 };
@@ -40,6 +40,9 @@ struct health_record {
     uint64_t tried_ns, interval_ns;  /* of trials; interval 0: the handler is healthy */
     uint64_t window_ns;              /* when counting `answers` began */
     uint32_t answers, pace;
+    uint64_t burst_ns; /* when counting `burst` began */
+    uint32_t burst, window_peak,
+        peak;            /* answers since then; the most of this window, and the last */
     uint64_t excused_ns; /* when an abandoned job last did not count */
 };
 
@@ -147,12 +150,15 @@ void handler_health_answered(struct handler_health *health, struct session_id ha
     handler_health_served(health, handler, sent_ns, 0);
 }
 
-uint32_t handler_health_pace(const struct handler_health *health, struct session_id handler)
+/* The mean would underrate a fast handler that this node uses only now and then, as each node of a
+ * large cluster does. The peak lasts for two windows, or two round trips if those are longer. */
+uint32_t handler_health_peak(const struct handler_health *health, struct session_id handler)
 {
     const struct health_record *record = find_record(health, handler);
-    bool is_recent =
-        record != NULL && health->env->context->now_ns - record->window_ns < 2 * PACE_WINDOW_NS;
-    return is_recent ? record->pace : 0;
+    if (record == nullptr)
+        return 0;
+    uint64_t period_ns = record->latency_ns > PACE_WINDOW_NS ? record->latency_ns : PACE_WINDOW_NS;
+    return health->env->context->now_ns - record->window_ns < 2 * period_ns ? record->peak : 0;
 }
 
 bool handler_health_outruns(const struct handler_health *health, struct session_id handler,
@@ -174,9 +180,22 @@ void handler_health_served(struct handler_health *health, struct session_id hand
     if (record == NULL)
         return;
     record->answers += count;
-    if (record->answered_ns == now_ns)
+    if (record->answered_ns == now_ns) {
+        record->burst += count;
         return;
+    }
+    if (now_ns - record->burst_ns >= PACE_NS) {
+        record->window_peak =
+            record->burst > record->window_peak ? record->burst : record->window_peak;
+        record->burst = 0;
+        record->burst_ns = now_ns;
+    }
+    record->burst += count;
     if (now_ns - record->window_ns >= PACE_WINDOW_NS) {
+        /* After a long pause, the handler may no longer be as fast. */
+        bool is_recent = now_ns - record->answered_ns < PACE_WINDOW_NS + 2 * record->latency_ns;
+        record->peak = is_recent ? record->window_peak : 0;
+        record->window_peak = 0;
         record->pace = (uint32_t)(record->answers * PACE_NS / (now_ns - record->window_ns));
         record->answers = 0;
         record->window_ns = now_ns;

@@ -34,8 +34,8 @@ void handler_health_answered(struct handler_health *health, struct session_id ha
 void handler_health_served(struct handler_health *health, struct session_id handler,
                            uint64_t sent_ns, uint32_t count);
 
-/* Returns how many requests the handler has lately answered in 5 ms. */
-uint32_t handler_health_pace(const struct handler_health *health, struct session_id handler);
+/* Returns the most requests that the handler has lately answered within 5 ms. */
+uint32_t handler_health_peak(const struct handler_health *health, struct session_id handler);
 
 /* Returns whether the handler's last pace was at least pace_min, and both its mean latency and its
  * present silence are below two thirds of the other handler's mean latency. */

@@ -204,7 +204,7 @@ static void choose_by_load(struct requests *requests, const struct choice_search
     choice->is_trial = pool->path_key != 0 && !pool->is_busy && begin_trial(requests, choice);
     choice->is_random |= choice->is_trial;
     if (pool->candidates_count > 1 && !choice->is_random) {
-        uint32_t run = handler_health_pace(&requests->health, entry->session);
+        uint32_t run = handler_health_peak(&requests->health, entry->session);
         uint32_t end = load_of(requests, entry) + (run < RUN_MAX ? run : RUN_MAX);
         choice->is_run = run >= RUN_MIN;
         choice->is_random = !choice->is_run;
@@ -405,17 +405,26 @@ enum error handler_select_request(struct requests *requests, struct span path,
     return choose_for_request(requests, &search, &pool, inflight, choice);
 }
 
-enum error handler_select_arrival(struct requests *requests, struct span path,
-                                  const struct inflight *inflight, struct choice *choice)
+const struct handler_pool *handler_select_rank_arrival(struct requests *requests, struct span path)
 {
     struct route_cache *cache = requests->route_cache;
     const struct choice_search search = {.kind = HANDLER_REQUEST, .path = path};
     if (!cache->has_pool || !span_equal(cache->pool_path, path))
         handler_pool_rank(requests, &search, &cache->pool);
-    enum error error = choose_for_request(requests, &search, &cache->pool, inflight, choice);
+    cache->has_pool = true;
+    cache->pool_path = path;
+    return &cache->pool;
+}
+
+enum error handler_select_arrival(struct requests *requests, struct span path,
+                                  const struct inflight *inflight, struct choice *choice)
+{
+    struct route_cache *cache = requests->route_cache;
+    const struct choice_search search = {.kind = HANDLER_REQUEST, .path = path};
+    const struct handler_pool *pool = handler_select_rank_arrival(requests, path);
+    enum error error = choose_for_request(requests, &search, pool, inflight, choice);
     /* A trial changes its handler's rank, and so does a request that takes a local slot. */
     cache->has_pool =
         error == ERROR_OK && !choice->is_trial && !(choice->is_local && choice->concurrency > 0);
-    cache->pool_path = path;
     return error;
 }

@@ -57,6 +57,9 @@ enum error handler_select_request(struct requests *requests, struct span path,
 enum error handler_select_arrival(struct requests *requests, struct span path,
                                   const struct inflight *inflight, struct choice *choice);
 
+/* Returns the ranking from which handler_select_arrival will choose. */
+const struct handler_pool *handler_select_rank_arrival(struct requests *requests, struct span path);
+
 /* Selects a local handler for another node's request. Returns false if there is none, or if the
  * best one is disconnected and a remote one is not. */
 bool handler_select_local(struct requests *requests, struct span path, struct choice *choice);

@@ -41,7 +41,14 @@ struct numbers {
     uint32_t capacity;      /* 0 or a power of two */
     uint32_t count;         /* indexed entries */
     uint32_t packs;         /* of them, those of several requests */
+    uint32_t sparse;        /* of those, the ones that are inflight_is_sparse */
     uint64_t salt;
+};
+
+/* The requests of a local session. */
+struct caller {
+    uint64_t highest; /* of their numbers since it last had none */
+    uint32_t count;
 };
 
 struct inflight_table {
@@ -53,11 +60,11 @@ struct inflight_table {
     uint32_t own, own_max, foreign, foreign_max;
     uint32_t *first[INFLIGHT_SIDES][INFLIGHT_END_TYPES]; /* heads, by slot of the end */
     uint32_t head_counts[INFLIGHT_END_TYPES];            /* how many heads there are */
-    uint32_t *begun; /* requests in flight, by slot of the caller's session */
-    struct numbers numbers[INFLIGHT_END_TYPES]; /* of callers AT_SESSION, AT_NODE */
-    struct hashmap loads;                       /* handler session -> requests that it serves */
-    struct session_id load_of;                  /* the handler looked up last, */
-    uint32_t *load; /* and its cell in `loads`; NULL after the map has changed */
+    struct caller *callers;                              /* by slot of the session */
+    struct numbers numbers[INFLIGHT_END_TYPES];          /* of callers AT_SESSION, AT_NODE */
+    struct hashmap loads;      /* handler session -> requests that it serves */
+    struct session_id load_of; /* the handler looked up last, */
+    uint32_t *load;            /* and its cell in `loads`; NULL after the map has changed */
 };
 
 static void numbers_init(struct numbers *numbers, struct context *context, struct inflight *slots)
@@ -93,8 +100,17 @@ static uint32_t *bucket_of_packs(const struct numbers *numbers, uint32_t hash)
     return &numbers->buckets[~hash & (numbers->capacity - 1)];
 }
 
+/* Returns the bucket of the sparse packs that begin in the same span as this number. */
+static uint32_t *bucket_of_sparse(const struct numbers *numbers, uint64_t key, uint64_t correlation)
+{
+    return bucket_of(numbers, hash_of(numbers, ~key, correlation - correlation % PACK_MEMBERS_SPAN),
+                     0);
+}
+
 static uint32_t *bucket_of_entry(const struct numbers *numbers, const struct inflight *inflight)
 {
+    if (inflight_is_sparse(inflight))
+        return bucket_of_sparse(numbers, inflight->caller_key, inflight->caller_correlation);
     uint32_t hash = hash_of(numbers, inflight->caller_key, inflight->caller_correlation);
     return inflight->count > 1 ? bucket_of_packs(numbers, hash)
                                : bucket_of(numbers, hash, inflight->caller_correlation);
@@ -112,6 +128,7 @@ static void numbers_add(struct numbers *numbers, struct inflight *inflight)
     insert_entry(numbers, inflight);
     numbers->count++;
     numbers->packs += inflight->count > 1;
+    numbers->sparse += inflight_is_sparse(inflight);
 }
 
 static void numbers_remove(struct numbers *numbers, const struct inflight *inflight)
@@ -124,6 +141,7 @@ static void numbers_remove(struct numbers *numbers, const struct inflight *infli
     *link = inflight->next_of_hash;
     numbers->count--;
     numbers->packs -= inflight->count > 1;
+    numbers->sparse -= inflight_is_sparse(inflight);
 }
 
 static bool numbers_reserve(struct numbers *numbers)
@@ -160,10 +178,22 @@ static struct inflight *bucket_find(const struct numbers *numbers, const uint32_
     for (uint32_t next = *bucket; next != 0; next = numbers->slots[next - 1].next_of_hash) {
         struct inflight *inflight = &numbers->slots[next - 1];
         if (inflight->caller_key == key &&
-            is_open_at(inflight, correlation - inflight->caller_correlation))
+            is_open_at(inflight, inflight_index_of(inflight, correlation)))
             return inflight;
     }
     return NULL;
+}
+
+/* A sparse pack begins in the span of the number, or in the one before. */
+static struct inflight *sparse_find(const struct numbers *numbers, uint64_t key,
+                                    uint64_t correlation)
+{
+    struct inflight *inflight =
+        bucket_find(numbers, bucket_of_sparse(numbers, key, correlation), key, correlation);
+    if (inflight != nullptr)
+        return inflight;
+    return bucket_find(numbers, bucket_of_sparse(numbers, key, correlation - PACK_MEMBERS_SPAN),
+                       key, correlation);
 }
 
 static bool numbers_has(const struct numbers *numbers, const struct inflight *inflight)
@@ -177,9 +207,9 @@ static bool numbers_has(const struct numbers *numbers, const struct inflight *in
 static bool heads_new(struct inflight_table *table)
 {
     struct memory *memory = &table->context->memory;
-    size_t begun_bytes = table->head_counts[INFLIGHT_AT_SESSION] * sizeof(uint32_t);
-    table->begun = memory_new(memory, MEMORY_TABLES, begun_bytes);
-    if (table->begun == NULL)
+    size_t callers_bytes = table->head_counts[INFLIGHT_AT_SESSION] * sizeof(struct caller);
+    table->callers = memory_new(memory, MEMORY_TABLES, callers_bytes);
+    if (table->callers == NULL)
         return false;
     for (int side = 0; side < INFLIGHT_SIDES; side++) {
         for (int end_type = INFLIGHT_AT_SESSION; end_type < INFLIGHT_END_TYPES; end_type++) {
@@ -274,6 +304,13 @@ struct span inflight_path(const struct inflight_table *table, const struct infli
                    inflight->path_bytes);
 }
 
+struct span inflight_path_at(const struct inflight_table *table, const struct inflight *inflight,
+                             uint32_t index)
+{
+    return pack_members_have_paths(inflight->members) ? pack_members_path(inflight->members, index)
+                                                      : inflight_path(table, inflight);
+}
+
 struct span inflight_traceparent(const struct inflight_table *table,
                                  const struct inflight *inflight)
 {
@@ -300,14 +337,15 @@ void inflight_destroy(struct inflight_table **table)
         timer_wheel_cancel(self->context->deadlines, &self->slots[slot].deadline);
         inflight_drop_copy(self, &self->slots[slot]);
         drop_long_path(self, &self->slots[slot]);
+        pack_members_destroy(memory, &self->slots[slot].members);
     }
     for (int side = 0; side < INFLIGHT_SIDES; side++) {
         for (int end_type = INFLIGHT_AT_SESSION; end_type < INFLIGHT_END_TYPES; end_type++)
             memory_free(memory, MEMORY_TABLES, self->first[side][end_type],
                         self->head_counts[end_type] * sizeof(uint32_t));
     }
-    memory_free(memory, MEMORY_TABLES, self->begun,
-                self->head_counts[INFLIGHT_AT_SESSION] * sizeof(uint32_t));
+    memory_free(memory, MEMORY_TABLES, self->callers,
+                self->head_counts[INFLIGHT_AT_SESSION] * sizeof(struct caller));
     numbers_clear(&self->numbers[INFLIGHT_AT_SESSION]);
     numbers_clear(&self->numbers[INFLIGHT_AT_NODE]);
     hashmap_clear(&self->loads);
@@ -409,14 +447,29 @@ static void begun_add(struct inflight_table *table, const struct inflight_end *c
         return;
     }
     table->own += count;
-    table->begun[caller->slot] += count;
+    table->callers[caller->slot].count += count;
+}
+
+static void note_number(struct caller *caller, uint64_t number)
+{
+    if (caller->count == 0 || number > caller->highest)
+        caller->highest = number;
 }
 
 struct inflight *inflight_alloc(struct inflight_table *table, enum inflight_end_type end_type,
                                 uint32_t slot, uint64_t key, uint64_t correlation, uint32_t count)
 {
-    if (!reserve_capacity(table, end_type, count))
+    return inflight_alloc_pack(table, end_type, slot, key, correlation, count, nullptr);
+}
+
+struct inflight *inflight_alloc_pack(struct inflight_table *table, enum inflight_end_type end_type,
+                                     uint32_t slot, uint64_t key, uint64_t correlation,
+                                     uint32_t count, struct pack_members *members)
+{
+    if (!reserve_capacity(table, end_type, count)) {
+        pack_members_destroy(&table->context->memory, &members);
         return NULL;
+    }
     struct inflight *inflight = alloc_slot(table);
     *inflight = (struct inflight){
         .slot = inflight->slot,
@@ -427,7 +480,10 @@ struct inflight *inflight_alloc(struct inflight_table *table, enum inflight_end_
         .left = (uint8_t)count,
         .open = inflight_mask(0, count),
         .begun_ns = table->context->now_ns,
+        .members = members,
     };
+    if (end_type == INFLIGHT_AT_SESSION)
+        note_number(&table->callers[slot], inflight_caller_number(inflight, count - 1));
     end_link(table, inflight, INFLIGHT_CALLER, end_type, slot);
     end_link(table, inflight, INFLIGHT_HANDLER, INFLIGHT_AT_NONE, 0);
     if (correlation != 0)
@@ -441,10 +497,11 @@ static void copy_part(struct inflight_table *table, const struct inflight *pack,
                       struct inflight *part, uint32_t index)
 {
     struct payload payload = pack->copy->payload;
-    struct message rest = {.body = payload.body}, first = {0};
+    struct message rest = {.flags = inflight_pack_flags(pack), .body = payload.body}, first = {0};
     for (uint32_t i = 0; i <= index; i++)
         require(pack_next(&rest, rest.kind, &first));
     payload.body = first.body;
+    payload.path = first.path.bytes > 0 ? first.path : payload.path;
     if (!inflight_copy(table, part, &payload))
         count(table->context, COUNTER_requests_not_copied);
 }
@@ -461,9 +518,11 @@ struct inflight *inflight_split(struct inflight_table *table, struct inflight *p
     *part = *pack;
     part->slot = slot;
     part->generation = generation;
-    part->caller_correlation += index;
+    part->caller_correlation = inflight_caller_number(pack, index);
+    part->members = nullptr;
     part->trace_key += index;
-    inflight_label(table, part, inflight_path(table, pack), inflight_traceparent(table, pack));
+    inflight_label(table, part, inflight_path_at(table, pack, index),
+                   inflight_traceparent(table, pack));
     part->open = part->count = part->left = 1;
     part->copy = NULL;
     if (pack->copy != NULL)
@@ -541,6 +600,8 @@ void inflight_release(struct inflight_table *table, struct inflight *inflight)
     timer_wheel_cancel(table->context->deadlines, &inflight->deadline);
     inflight_drop_copy(table, inflight);
     drop_long_path(table, inflight);
+    if (inflight->members != nullptr)
+        pack_members_destroy(&table->context->memory, &inflight->members);
     inflight->ends[INFLIGHT_CALLER].next = table->first_free;
     table->first_free = inflight->slot;
 }
@@ -598,6 +659,8 @@ struct inflight *inflight_of_caller(struct inflight_table *table, enum inflight_
         bucket_find(numbers, bucket_of(numbers, hash, correlation), key, correlation);
     if (inflight == NULL && numbers->packs > 0)
         inflight = bucket_find(numbers, bucket_of_packs(numbers, hash), key, correlation);
+    if (inflight == nullptr && numbers->sparse > 0)
+        inflight = sparse_find(numbers, key, correlation);
     return inflight;
 }
 
@@ -613,7 +676,8 @@ bool inflight_are_free(const struct inflight_table *table, enum inflight_end_typ
         uint64_t number = correlation + i;
         const uint32_t *bucket = bucket_of(numbers, hash, number);
         if ((*bucket != 0 && bucket_find(numbers, bucket, key, number) != NULL) ||
-            (*packs != 0 && bucket_find(numbers, packs, key, number) != NULL))
+            (*packs != 0 && bucket_find(numbers, packs, key, number) != NULL) ||
+            (numbers->sparse > 0 && sparse_find(numbers, key, number) != nullptr))
             return false;
     }
     return true;
@@ -641,7 +705,12 @@ struct inflight *inflight_first(struct inflight_table *table, enum inflight_side
 uint32_t inflight_of_session(const struct inflight_table *table, uint32_t slot)
 {
     require(slot < table->head_counts[INFLIGHT_AT_SESSION]);
-    return table->begun[slot];
+    return table->callers[slot].count;
+}
+
+uint64_t inflight_highest_number(const struct inflight_table *table, uint32_t slot)
+{
+    return table->callers[slot].count == 0 ? 0 : table->callers[slot].highest;
 }
 
 uint32_t inflight_own(const struct inflight_table *table)
@@ -658,8 +727,11 @@ void inflight_check(const struct inflight_table *table)
         if (caller == INFLIGHT_AT_NONE)
             continue;
         require(inflight->left > 0 && inflight->left <= inflight->count && inflight->open != 0);
-        if (caller == INFLIGHT_AT_SESSION)
-            require(table->begun[inflight->ends[INFLIGHT_CALLER].slot] >= inflight->left);
+        if (caller == INFLIGHT_AT_SESSION) {
+            const struct caller *session = &table->callers[inflight->ends[INFLIGHT_CALLER].slot];
+            require(session->count >= inflight->left &&
+                    session->highest >= inflight_caller_number(inflight, inflight->count - 1U));
+        }
         *(caller == INFLIGHT_AT_SESSION ? &own : &foreign) += inflight->left;
         require(inflight->ends[INFLIGHT_HANDLER].end_type != INFLIGHT_AT_NONE);
         numbered += inflight->caller_correlation != 0;

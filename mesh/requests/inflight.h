@@ -5,12 +5,13 @@
  * split off first (inflight_split). All limits and loads count requests, not entries.
  * Memory: a fixed table, touched as used, and hash tables in MEMORY_TABLES that double at a new
  * peak. Nothing is allocated per request, except a copy for retries or while it waits, and a path
- * of more than INFLIGHT_PATH_BYTES. */
+ * of more than INFLIGHT_PATH_BYTES. A pack may own a list of its members. */
 #ifndef WEFT_MESH_REQUESTS_INFLIGHT_H
 #define WEFT_MESH_REQUESTS_INFLIGHT_H
 
 #include "mesh/base/hashmap.h"
 #include "mesh/node/context.h"
+#include "mesh/requests/pack_members.h"
 #include "mesh/requests/payload.h"
 #include "proto/envelope.h"
 #include "proto/pack.h"
@@ -112,6 +113,8 @@ struct inflight {
     uint64_t trace_key;          /* of its first request (request_trace.h) */
     uint32_t ahead;              /* the handler's load before it was handed over */
     struct stream_state *stream; /* NULL unless the caller takes a stream; never in a pack */
+    struct pack_members
+        *members; /* of a pack with several paths, or gaps in the caller's numbers */
 };
 
 struct inflight_copy;
@@ -128,6 +131,12 @@ void inflight_destroy(struct inflight_table **table);
 struct inflight *inflight_alloc(struct inflight_table *table, enum inflight_end_type end_type,
                                 uint32_t slot, uint64_t caller_key, uint64_t caller_correlation,
                                 uint32_t count);
+
+/* Does the same for a pack with that list, which may be nullptr. Frees the list if it fails. */
+struct inflight *inflight_alloc_pack(struct inflight_table *table, enum inflight_end_type end_type,
+                                     uint32_t slot, uint64_t caller_key,
+                                     uint64_t caller_correlation, uint32_t count,
+                                     struct pack_members *members);
 void inflight_release(struct inflight_table *table, struct inflight *inflight);
 
 /* Moves the open request at `index` of a pack into its own entry and returns that; a single request
@@ -148,6 +157,41 @@ struct span inflight_path(const struct inflight_table *table, const struct infli
 struct span inflight_traceparent(const struct inflight_table *table,
                                  const struct inflight *inflight);
 
+/* Returns the path of the request at `index`. */
+struct span inflight_path_at(const struct inflight_table *table, const struct inflight *inflight,
+                             uint32_t index);
+
+/* Returns the flag with which the entry's body is a valid pack. */
+static inline uint8_t inflight_pack_flags(const struct inflight *inflight)
+{
+    return pack_members_have_paths(inflight->members) ? MESSAGE_HAS_PATHS : 0;
+}
+
+/* Returns whether the caller's numbers of a pack could not share one of its own uniform packs. */
+static inline bool inflight_is_sparse(const struct inflight *inflight)
+{
+    return inflight->count > 1 &&
+           (inflight->caller_correlation % PACK_MESSAGES_MAX + inflight->count >
+                PACK_MESSAGES_MAX ||
+            pack_members_have_gaps(inflight->members));
+}
+
+/* Convert between the index of a request in its entry and the caller's number for it. The index of
+ * another number is PACK_MESSAGES_MAX. */
+static inline uint64_t inflight_caller_number(const struct inflight *inflight, uint64_t index)
+{
+    return inflight->caller_correlation +
+           (inflight->members == nullptr ? index : inflight->members->offsets[index]);
+}
+
+static inline uint32_t inflight_index_of(const struct inflight *inflight, uint64_t caller_number)
+{
+    uint64_t offset = caller_number - inflight->caller_correlation;
+    if (inflight->members != nullptr)
+        return pack_members_find(inflight->members, offset);
+    return offset < PACK_MESSAGES_MAX ? (uint32_t)offset : PACK_MESSAGES_MAX;
+}
+
 /* Retains a copy of the request, or of a whole pack, for retries; inflight_split splits it. Returns
  * false if copies already use their share (INFLIGHT_COPIES_SHARE) or there is no memory. */
 bool inflight_copy(struct inflight_table *table, struct inflight *inflight,
@@ -166,8 +210,7 @@ void inflight_renumber(struct inflight *inflight);
 uint64_t inflight_number(const struct inflight *inflight);
 struct inflight *inflight_of_number(struct inflight_table *table, uint64_t number);
 
-/* Finds an entry by the caller's number, or returns NULL. The request's index in it is that number
- * minus inflight->caller_correlation. */
+/* Finds an entry by the caller's number, or returns NULL. */
 struct inflight *inflight_of_caller(struct inflight_table *table, enum inflight_end_type end_type,
                                     uint64_t caller_key, uint64_t caller_correlation);
 
@@ -192,9 +235,14 @@ struct inflight *inflight_first(struct inflight_table *table, enum inflight_side
 /* Returns how many requests of this table that handler session serves now. */
 uint32_t inflight_load(const struct inflight_table *table, struct session_id handler);
 
-/* Return how many requests are in flight of one local session, and of all. */
+/* Returns how many requests of one local session are in flight. */
 uint32_t inflight_of_session(const struct inflight_table *table, uint32_t slot);
 
+/* Returns a number above which none of a local session's is in use. Libraries count up, so most of
+ * their numbers need no lookup. */
+uint64_t inflight_highest_number(const struct inflight_table *table, uint32_t slot);
+
+/* Returns how many requests of all local sessions are in flight. */
 uint32_t inflight_own(const struct inflight_table *table);
 void inflight_check(const struct inflight_table *table);
 

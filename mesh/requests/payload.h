@@ -7,7 +7,8 @@
 
 struct payload {
     struct span path;
-    uint8_t type; /* enum value_type */
+    uint8_t type;      /* enum value_type */
+    bool is_transient; /* the body is gone before the pull ends, so a queue copies it at once */
     struct span body;
     struct span properties; /* the caller's, as its node sent them, or as they are to be sent */
     struct span headers;

@@ -173,8 +173,7 @@ void request_metrics_refused(const struct requests *requests, const struct messa
     struct request request;
     struct span path;
     uint8_t number = REQUEST_SUM_UNKNOWN;
-    if (schema_decode(&request_schema, message->fields, &request) != ERROR_OK ||
-        request.filter.bytes > 0)
+    if (request_read(message, &request) != ERROR_OK || request.filter.bytes > 0)
         return;
     if (!session_id_is_none(request.to))
         number = REQUEST_SUM_SESSION;

@@ -48,8 +48,7 @@ static void reroute_request(struct requests *requests, struct inflight *inflight
     struct request request;
     struct payload payload = {.body = message->body};
     bool is_own = inflight->ends[INFLIGHT_CALLER].end_type == INFLIGHT_AT_SESSION;
-    require(schema_decode(&request_schema, message->fields, &request) ==
-            ERROR_OK); /* this node wrote it */
+    require(request_read(message, &request) == ERROR_OK); /* this node wrote it */
     require(path_parse(request.path, &payload.path) == ERROR_OK);
     payload.type = request.type;
     payload.headers = request.headers;

@@ -29,9 +29,13 @@ static struct trace_row row_of(const struct requests *requests, const struct inf
     };
 }
 
-static uint64_t first_id(const struct inflight *inflight, uint64_t which)
+/* Lets the row describe the first of the requests in `which`. */
+static void identify_first(const struct requests *requests, const struct inflight *inflight,
+                           uint64_t which, struct trace_row *row)
 {
-    return trace_request_id(inflight->trace_key + (uint64_t)__builtin_ctzll(which));
+    uint32_t index = (uint32_t)__builtin_ctzll(which);
+    row->request = trace_request_id(inflight->trace_key + index);
+    row->path = inflight_path_at(requests->table, inflight, index);
 }
 
 /* Passes the row to the traces, once for each open request. */
@@ -39,7 +43,7 @@ static void offer_each(struct requests *requests, const struct inflight *infligh
                        const struct session *session, struct trace_row *row)
 {
     for (uint64_t open = inflight->open; open != 0; open &= open - 1) {
-        row->request = first_id(inflight, open);
+        identify_first(requests, inflight, open, row);
         tracer_offer(&requests->env.sessions->tracer, row, session->properties.subject);
     }
 }
@@ -65,7 +69,7 @@ void request_trace_offer_arrival(struct requests *requests, const struct infligh
     struct sessions *sessions = requests->env.sessions;
     const struct session *caller = sessions_at(sessions, inflight->ends[INFLIGHT_CALLER].slot);
     struct trace_row row = row_of(requests, inflight, TRACE_REQUEST);
-    struct message rest = {.body = body}, first = rest;
+    struct message rest = {.flags = inflight_pack_flags(inflight), .body = body}, first = rest;
     if (!tracer_wants_events(&sessions->tracer))
         return;
     client_events_identify(sessions, caller, &row);
@@ -73,7 +77,7 @@ void request_trace_offer_arrival(struct requests *requests, const struct infligh
     for (uint32_t i = 0; i < inflight->count; i++) {
         if (inflight->count > 1)
             require(pack_next(&rest, KIND_REQUEST, &first));
-        row.request = trace_request_id(inflight->trace_key + i);
+        identify_first(requests, inflight, UINT64_C(1) << i, &row);
         row.bytes = first.body.bytes;
         tracer_offer(&sessions->tracer, &row, caller->properties.subject);
     }
@@ -252,7 +256,7 @@ static struct request_category classify(const struct requests *requests,
     if (tracer_is_active(&sessions->tracer))
         offer_each(requests, inflight, caller, &row);
     for (uint64_t open = inflight->open, left = inflight->left; is_kept;) {
-        row.request = first_id(inflight, open);
+        identify_first(requests, inflight, open, &row);
         request_history_add(sessions->tracer.history, category, &row);
         open &= open - 1;
         is_kept = --left > 0 && request_history_admit(sessions->tracer.history, category,

@@ -41,6 +41,18 @@ bool requests_value_is_valid(uint8_t type, struct span body)
     return type == VALUE_JSON || type == VALUE_STRING || type == VALUE_BINARY;
 }
 
+bool requests_pack_is_valid(uint8_t type, const struct message *pack)
+{
+    struct message rest = *pack, first;
+    if (requests_value_is_valid(type, (struct span){})) /* and so at any size */
+        return true;
+    while (pack_next(&rest, rest.kind, &first)) {
+        if (!requests_value_is_valid(type, first.body))
+            return false;
+    }
+    return true;
+}
+
 /* Forwards the request with the caller's properties that the selected handler wants. */
 static enum error forward_to_node(struct requests *requests, struct inflight *inflight,
                                   const struct payload *payload, const struct choice *choice)
@@ -425,6 +437,12 @@ static bool take_share(const struct requests *requests, const struct session *se
     return quotas_take_share(context, session, &share, count);
 }
 
+bool requests_admit(const struct requests *requests, const struct session *session, uint32_t count)
+{
+    return has_capacity(requests, session, count) &&
+           (!quotas_apply(session) || take_share(requests, session, count));
+}
+
 /* Allocates an entry for the session's request. Returns NULL if the request is refused. */
 static struct inflight *begin_inflight(struct requests *requests, const struct session *session,
                                        uint64_t number, struct refusal *refusal)
@@ -481,8 +499,8 @@ static struct refusal validate_request(struct requests *requests, const struct s
     return (struct refusal){.outcome = ERROR_OK};
 }
 
-static void retain_for_retry(struct requests *requests, struct inflight *inflight,
-                             const struct payload *payload)
+void requests_retain(struct requests *requests, struct inflight *inflight,
+                     const struct payload *payload)
 {
     if (inflight->is_idempotent && !inflight->is_to_session &&
         !inflight_copy(requests->table, inflight, payload))
@@ -494,8 +512,9 @@ static bool number_is_free(struct requests *requests, const struct session *sess
                            uint64_t number)
 {
     return number != 0 && scatter_table_find(requests, session->slot, number, 1) == NULL &&
-           inflight_of_caller(requests->table, INFLIGHT_AT_SESSION, session->id.serial, number) ==
-               NULL;
+           (number > inflight_highest_number(requests->table, session->slot) ||
+            inflight_of_caller(requests->table, INFLIGHT_AT_SESSION, session->id.serial, number) ==
+                NULL);
 }
 
 static void init_inflight(struct requests *requests, struct inflight *inflight,
@@ -509,7 +528,7 @@ static void init_inflight(struct requests *requests, struct inflight *inflight,
 static void retain_cached(struct requests *requests, struct inflight *inflight, struct span body)
 {
     const struct payload payload = route_cache_payload(&requests->route_cache->route, body);
-    retain_for_retry(requests, inflight, &payload);
+    requests_retain(requests, inflight, &payload);
 }
 
 static enum error route_cached_from_session(struct requests *requests,
@@ -578,7 +597,7 @@ static bool route_new(struct requests *requests, struct inflight *inflight,
         responses_end(requests, inflight, ERROR_OVERLOADED, span_text(STREAM_NO_MEMORY));
         return false;
     }
-    retain_for_retry(requests, inflight, payload);
+    requests_retain(requests, inflight, payload);
     if (payload->affinity.bytes > 0)
         inflight->selection.affinity = affinity_hash(payload->affinity);
     if (request->parent != 0)
@@ -597,7 +616,7 @@ static enum error route_from_session(struct requests *requests, struct session *
     struct request request;
     struct route_cache *route_cache = requests->route_cache;
     route_cache_clear(route_cache);
-    enum error error = schema_decode(&request_schema, message->fields, &request);
+    enum error error = request_read(message, &request);
     if (error != ERROR_OK)
         return error;
     uint64_t number = message->correlation;
@@ -658,7 +677,7 @@ enum error requests_from_session(struct requests *requests, struct session *sess
 static struct inflight *withdraw_request(struct requests *requests, struct inflight *inflight,
                                          uint64_t correlation)
 {
-    uint32_t index = (uint32_t)(correlation - inflight->caller_correlation);
+    uint32_t index = inflight_index_of(inflight, correlation);
     dispatch_abandon(requests, inflight, inflight_mask(index, 1));
     return inflight_split(requests->table, inflight, index);
 }
@@ -792,67 +811,4 @@ void requests_direct_moved(struct requests *requests, struct inflight *inflight,
         end_not_found(requests, inflight, code);
     else
         forward_direct(requests, inflight, payload, node);
-}
-
-bool requests_route_pack(struct requests *requests, enum inflight_end_type end_type, uint32_t slot,
-                         uint64_t caller_key, const struct message *pack, uint32_t count)
-{
-    const struct cached_route *route = &requests->route_cache->route;
-    struct inflight_table *table = requests->table;
-    if (!inflight_are_free(table, end_type, caller_key, pack->correlation, count))
-        return false;
-    struct inflight *inflight =
-        inflight_alloc(table, end_type, slot, caller_key, pack->correlation, count);
-    if (inflight == NULL)
-        return false;
-    inflight->sender = route->request.sender;
-    inflight->is_idempotent = route->request.is_idempotent;
-    dispatch_deadline(requests, inflight, route->request.timeout_ms);
-    if (end_type == INFLIGHT_AT_SESSION && inflight->is_idempotent)
-        retain_cached(requests, inflight, pack->body);
-    if (dispatch_by_route(requests, inflight, route, pack->body) != ERROR_OK) {
-        inflight_release(table, inflight);
-        return false;
-    }
-    struct span traceparent = requests->route_cache->traceparent;
-    if (end_type == INFLIGHT_AT_SESSION)
-        request_trace_begin(requests, inflight, route->request.path, traceparent, pack->body);
-    else
-        request_trace_begin_forwarded(requests, inflight, route->request.path, traceparent, 0);
-    return true;
-}
-
-/* Returns how many of a pack's requests remain in the run of the cached route's handler. */
-static uint32_t limit_to_run(const struct requests *requests, uint32_t count)
-{
-    const struct cached_route *route = &requests->route_cache->route;
-    if (count < 2 || !route->is_run)
-        return count;
-    uint32_t load = inflight_load(requests->table, route->handler);
-    return load + count <= route->load_max ? count
-           : load < route->load_max        ? route->load_max - load
-                                           : 0;
-}
-
-bool requests_pack_from_session(struct requests *requests, const struct session *session,
-                                struct message *pack)
-{
-    uint32_t all =
-        route_cache_pack_count(requests->route_cache, INFLIGHT_AT_SESSION, session->slot, pack);
-    uint32_t count = limit_to_run(requests, all);
-    if (count < 2 || !has_capacity(requests, session, count) ||
-        (quotas_apply(session) && !take_share(requests, session, count)) ||
-        scatter_table_find(requests, session->slot, pack->correlation, count) != NULL)
-        return false;
-    struct message part = *pack, rest = *pack, first;
-    for (uint32_t i = 0; count < all && i < count; i++)
-        require(pack_next(&rest, KIND_REQUEST, &first));
-    rest.body.bytes = count < all ? rest.body.bytes : 0;
-    part.body.bytes -= rest.body.bytes;
-    if (!requests_route_pack(requests, INFLIGHT_AT_SESSION, session->slot, session->id.serial,
-                             &part, count))
-        return false;
-    *pack = rest;
-    requests->env.context->counters[COUNTER_requests_received] += count;
-    return true;
 }

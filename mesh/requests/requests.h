@@ -136,6 +136,9 @@ void requests_retry(struct requests *requests, struct inflight *inflight);
 /* Returns whether the bytes can be a value of that type. */
 bool requests_value_is_valid(uint8_t type, struct span body);
 
+/* Returns the same for all values of a pack that pack_count has accepted. */
+bool requests_pack_is_valid(uint8_t type, const struct message *pack);
+
 /* Direct requests go to one session, which must listen on the path (direct_target.h).
  * session_lookup.h finds its node. */
 
@@ -152,17 +155,12 @@ void requests_direct_moved(struct requests *requests, struct inflight *inflight,
                            const struct node *previous, uint64_t owner,
                            const struct payload *payload);
 
-/* Sends a pack (proto/pack.h) on the cached route, as one entry and one message, at the cost of one
- * request, and removes what it has sent from *pack. That may be only a part, if the handler's run
- * ends. Returns false, and changes nothing, if the pack does not match the route. The caller then
- * handles the first request alone, which caches its route, and retries the rest. */
-bool requests_pack_from_session(struct requests *requests, const struct session *session,
-                                struct message *pack);
+/* Returns whether the session's queue and its tenant's quota allow `count` more requests. */
+bool requests_admit(const struct requests *requests, const struct session *session, uint32_t count);
 
-/* Sends the `count` requests of a pack, whose caller has that end, by the cached route. Returns
- * false, and changes nothing, if that fails. */
-bool requests_route_pack(struct requests *requests, enum inflight_end_type end_type, uint32_t slot,
-                         uint64_t caller_key, const struct message *pack, uint32_t count);
+/* Retains a copy of a local caller's request or pack, if it may be retried. */
+void requests_retain(struct requests *requests, struct inflight *inflight,
+                     const struct payload *payload);
 
 /* Returns whether the request's handler is moving (moving_handlers.h). */
 bool requests_must_wait(const struct requests *requests, const struct inflight *inflight,

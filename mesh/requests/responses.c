@@ -111,6 +111,43 @@ static bool end_stream(struct requests *requests, struct inflight *inflight,
     return stream_backlog_hold_end(&requests->backlogs, inflight, message);
 }
 
+/* Queues the responses to all open requests of a sparse entry: as a pack with
+ * numbers if the client takes that and the copy is small, and otherwise singly. */
+[[gnu::noinline]] static void send_with_numbers(struct requests *requests,
+                                                const struct inflight *inflight,
+                                                struct outgoing message)
+{
+    enum { NUMBERS_BYTES = PACK_MESSAGES_MAX * (PACK_LENGTH_BYTES + PACK_NUMBER_BYTES) };
+    MEMORY_UNINITIALIZED uint8_t bytes[PACK_BYTES_AIM + NUMBERS_BYTES];
+    struct sessions *sessions = requests->env.sessions;
+    struct session *caller = sessions_at(sessions, inflight->ends[INFLIGHT_CALLER].slot);
+    bool is_pack = caller->supports_paths && message.body.bytes <= PACK_BYTES_AIM;
+    struct reader values;
+    struct writer body;
+    reader_init(&values, message.body);
+    writer_init(&body, bytes, sizeof bytes);
+    for (uint64_t open = inflight->open; open != 0; open &= open - 1) {
+        uint64_t number = inflight_caller_number(inflight, (uint64_t)__builtin_ctzll(open));
+        struct span value = reader_span(&values, reader_u32(&values));
+        if (is_pack) {
+            writer_u32(&body, PACK_NUMBER_BYTES);
+            writer_u64(&body, number);
+            pack_write(&body, value);
+            continue;
+        }
+        message.kind = KIND_RESPONSE;
+        message.correlation = number;
+        message.body = value;
+        sessions_send(sessions, caller, &message);
+    }
+    if (!is_pack)
+        return;
+    message.flags = MESSAGE_HAS_NUMBERS;
+    message.body = span_of(bytes, sizeof bytes - body.left);
+    message.is_copied = true;
+    sessions_send(sessions, caller, &message);
+}
+
 /* Queues a response under the caller's number for the request at `index`. kind: RESPONSE, or
  * RESPONSES for it and all later ones. encoded: the received fields; if empty, `response` is
  * encoded. */
@@ -121,7 +158,7 @@ static void send_to_caller(struct requests *requests, struct inflight *inflight,
     const struct inflight_end *caller = &inflight->ends[INFLIGHT_CALLER];
     struct outgoing message = {
         .kind = kind,
-        .correlation = inflight->caller_correlation + index,
+        .correlation = inflight_caller_number(inflight, index),
         .schema = encoded.bytes > 0 ? NULL : &response_schema,
         .fields = response,
         .encoded_fields = encoded,
@@ -135,8 +172,11 @@ static void send_to_caller(struct requests *requests, struct inflight *inflight,
         return;
     if (caller->end_type == INFLIGHT_AT_SESSION) {
         message.consumes_credit = true;
-        sessions_send(requests->env.sessions, sessions_at(requests->env.sessions, caller->slot),
-                      &message);
+        if (kind == KIND_RESPONSES && inflight_is_sparse(inflight))
+            send_with_numbers(requests, inflight, message);
+        else
+            sessions_send(requests->env.sessions, sessions_at(requests->env.sessions, caller->slot),
+                          &message);
         return;
     }
     /* If it cannot be sent, the caller's node times the request out. */
@@ -337,13 +377,14 @@ bool responses_pack(struct requests *requests, enum inflight_end_type end_type, 
     enum error error;
     const struct response *response = decode_response(requests, pack->fields, &error);
     struct inflight *inflight = responses_find_served(requests, end_type, slot, pack->correlation);
-    if (response == NULL || inflight == NULL || response->is_stream || response->is_overloaded ||
-        !has_valid_metadata(response) || !is_handler_outcome((enum error)response->outcome) ||
-        response->type == VALUE_INT64 || response->type == VALUE_DOUBLE || /* of a fixed size */
-        (response->outcome == ERROR_OK && !requests_value_is_valid(response->type, pack->body)))
+    if (response == NULL || inflight == NULL || !pack_is_uniform(pack) || response->is_stream ||
+        response->is_overloaded || !has_valid_metadata(response) ||
+        !is_handler_outcome((enum error)response->outcome))
         return false;
     uint32_t count = pack_count(pack);
-    if (count < 2 || inflight->open != inflight_mask(pack->correlation % PACK_MESSAGES_MAX, count))
+    if (count < 2 ||
+        inflight->open != inflight_mask(pack->correlation % PACK_MESSAGES_MAX, count) ||
+        (response->outcome == ERROR_OK && !requests_pack_is_valid(response->type, pack)))
         return false;
     relay_response(requests, inflight, pack, response);
     return true;

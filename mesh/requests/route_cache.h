@@ -28,6 +28,7 @@ struct cached_route {
     struct session_id handler;
     bool takes_packs;                    /* that end supports REQUESTS */
     uint32_t load_max;                   /* of the handler: then the next request is not cached */
+    bool is_transient;                   /* as in struct payload */
     bool is_run;                         /* a pack must not exceed load_max either */
     struct local_handler *local_handler; /* if the handler is here: its registration */
     struct selection selection;
@@ -54,7 +55,7 @@ static inline bool route_cache_matches(const struct route_cache *route_cache,
                                        const struct message *message)
 {
     return route_cache->end_type == end_type && route_cache->slot == slot &&
-           span_equal(route_cache->fields, message->fields);
+           span_equal(route_cache->fields, message->fields) && message->path.bytes == 0;
 }
 
 /* Returns how many requests of a pack can use the cached route; below 2 they go one by one. */
@@ -63,7 +64,8 @@ static inline uint32_t route_cache_pack_count(const struct route_cache *route_ca
                                               const struct message *pack)
 {
     bool is_cached = route_cache_matches(route_cache, end_type, slot, pack) &&
-                     route_cache->route.takes_packs && pack->correlation != 0;
+                     route_cache->route.takes_packs && pack->correlation != 0 &&
+                     pack_is_uniform(pack);
     return is_cached ? pack_count(pack) : 0;
 }
 
@@ -73,7 +75,8 @@ static inline void route_cache_store(struct route_cache *route_cache,
                                      const struct message *message)
 {
     uint8_t type = route_cache->route.request.type;
-    if (route_cache->route.encoded.bytes == 0 || type == VALUE_INT64 || type == VALUE_DOUBLE)
+    if (route_cache->route.encoded.bytes == 0 || type == VALUE_INT64 || type == VALUE_DOUBLE ||
+        message->path.bytes > 0)
         return;
     route_cache->end_type = end_type;
     route_cache->slot = slot;

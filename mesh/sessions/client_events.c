@@ -336,8 +336,6 @@ static void record_refused_requests(struct sessions *sessions, const struct sess
         return;
     struct trace_row arrival = {.event = span_text(TRACE_REQUEST),
                                 .traceparent = trace_find_parent(request.headers)};
-    if (path_parse(request.path, &arrival.path) != ERROR_OK)
-        arrival.path = request.path;
     if (!trace_is_valid_parent(arrival.traceparent))
         arrival.traceparent.bytes = 0;
     client_events_identify(sessions, session, &arrival);
@@ -349,6 +347,10 @@ static void record_refused_requests(struct sessions *sessions, const struct sess
     while (left-- > 0) {
         if (rest.kind == KIND_REQUESTS)
             (void)pack_next(&rest, KIND_REQUEST, &first);
+        struct span path = first.path.bytes > 0 ? first.path : request.path;
+        if (path_parse(path, &arrival.path) != ERROR_OK)
+            arrival.path = path.bytes <= PATH_BYTES_MAX && span_is_text(path) ? path : request.path;
+        end.path = arrival.path;
         /* The keys of entries count up from the instance, less its lowest six bits. */
         arrival.request = end.request =
             trace_request_id(sessions->context->instance - PACK_MESSAGES_MAX - tracer->refusals++);

@@ -62,6 +62,7 @@ static void trace_deliveries(struct sessions *sessions, const struct message *me
     for (uint32_t i = 0; i < count; i++, tracer->examined++) {
         if (message->kind == KIND_REQUESTS)
             (void)pack_next(&rest, KIND_REQUEST, &first);
+        row.path = first.path.bytes > 0 ? first.path : request.path;
         row.bytes = first.body.bytes;
         row.request =
             tracer->identify_delivery(tracer->requests, tracer->receiver, first.correlation);

@@ -186,7 +186,7 @@ struct session {
     /* Independent facts; the life cycles are `phase`, `attachment` and `leaving.state`. */
     bool is_announced : 1;      /* it is in the event queue */
     bool supports_packs : 1;    /* its client understands REQUESTS */
-    bool supports_paths : 1;    /* and MESSAGE_HAS_PATHS in them */
+    bool supports_paths : 1;    /* and packs with paths or numbers */
     bool supports_pieces : 1;   /* its client understands appended pieces */
     bool supports_deltas : 1;   /* its client retains large values, and applies deltas to them */
     bool can_move : 1;          /* its client supports failover to other nodes */

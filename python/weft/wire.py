@@ -19,6 +19,7 @@ WANTS_ANSWER = 1
 MERGEABLE = 2  # an UPDATE that the path's next one replaces, if that has the flag too
 UNCONFLATED = 4  # conflation is off for this message and for the rest of its frame
 HAS_PATHS = 8  # each request of a pack has a path of its own
+HAS_NUMBERS = 16  # each response of a pack has a correlation of its own
 UNSENT = 0x100  # flags an ERROR that this client has made for a call that no node has received
 PACK_MAX = 64  # messages that one pack can stand for
 MUST_UNDERSTAND = 0x80
@@ -318,12 +319,19 @@ def unpack(pack: Message) -> list[Message]:
     """Returns the messages that REQUESTS or RESPONSES stands for. Raises Malformed."""
     pack_kind, flags, first, fields, body = pack
     kind = _PACKS[pack_kind]
-    if not flags & HAS_PATHS or pack_kind != Kind.REQUESTS:
+    labelled = flags & (HAS_PATHS if pack_kind == Kind.REQUESTS else HAS_NUMBERS)
+    if not labelled:
         return [new_tuple(Message, (kind, 0, number, fields, value))
                 for number, value in enumerate(pack_values(body), first)]
-    parts, rest = _split(body), without_path(fields)
+    parts = _split(body)
     if len(parts) % 2 or not 0 < len(parts) <= 2 * PACK_MAX:
-        raise Malformed(f"a pack of {len(parts)} paths and values")
+        raise Malformed(f"a pack of {len(parts)} labels and values")
+    if labelled == HAS_NUMBERS:
+        if any(len(number) != 8 for number in parts[::2]):
+            raise Malformed("a number of a pack is not 8 bytes")
+        return [new_tuple(Message, (kind, 0, int.from_bytes(number, "little"), fields, value))
+                for number, value in zip(parts[::2], parts[1::2])]
+    rest = without_path(fields)
     return [new_tuple(Message, (kind, 0, number, path_field(path) + rest, value))
             for number, path, value in zip(count(first), parts[::2], parts[1::2])]
 

@@ -154,7 +154,9 @@ static inline enum error frame_walk_pack(const struct message *message)
         return ERROR_INVALID_MESSAGE;
     for (uint32_t i = 0; i < count; i++) {
         if (pack_count(&rest) != count - i || !pack_next(&rest, KIND_REQUEST, &first) ||
-            first.correlation != message->correlation + i)
+            (first.correlation != message->correlation + i &&
+             (message->flags & MESSAGE_HAS_NUMBERS) == 0) ||
+            (first.path.bytes > 0) != ((message->flags & MESSAGE_HAS_PATHS) != 0))
             __builtin_trap();
     }
     if (rest.body.bytes != 0)

@@ -1,6 +1,7 @@
 """packs.py - packs of requests, with one path or with a path for each, against a node in this
 process."""
 
+import asyncio
 import struct
 import unittest
 
@@ -60,6 +61,20 @@ class Packs(ClientTest):
         for path in b"orders/\xff", b"orders/\0", b"orders/".ljust(1025, b"x"):
             answers = await self.answers(pack(1, [path, b"", b"users", b""]))
             self.assertEqual([code for code, _ in answers.values()], [Code.REJECTED, Code.OK])
+
+    async def test_responses_with_numbers_end_their_own_requests(self):
+        self.node.is_slow = True
+        calls = [asyncio.ensure_future(self.client.request(path)) for path in "abc"]
+        a, b, c = (each.correlation for each in await self.taken(self.node, Kind.REQUEST))
+        ok = wire.encode("response", {"outcome": Code.OK, "type": Type.STRING})
+        for answers in [(c, b"C"), (a, b"A")], [(b, b"")]:
+            body = b"".join(struct.pack("<IQI", 8, number, len(value)) + value
+                            for number, value in answers)
+            self.node.links[-1].hear(
+                wire.ENVELOPE + wire.message(Kind.RESPONSES, ok, body, 63, wire.HAS_NUMBERS))
+        self.assertEqual(await asyncio.gather(*calls), ["A", "", "C"])
+        with self.assertRaises(wire.Malformed):
+            wire.unpack(wire.Message(Kind.RESPONSES, wire.HAS_NUMBERS, 1, ok, bytes(8)))
 
     async def test_a_malformed_pack_ends_the_connection_and_starts_nothing(self):
         for count, parts in enumerate(([b"users", b"", b"users"], [], [b"users", b""] * 65), 2):

@@ -38,6 +38,7 @@ enum option_key {
     KEY_MEASURE,
     KEY_ALONE,
     KEY_ASKS,
+    KEY_MIXED_PATHS,
     KEY_CONTROL,
     KEY_SPLITS,
     KEY_TOPIC_MEMORY,
@@ -70,6 +71,7 @@ static const struct argp_option options[] = {
      "swarm (the default: each seed draws which), all, none, or numbers: F1,F5,F11", 0},
     {"asks", KEY_ASKS, "N", 0,
      "requests that follow on each other where a client asks a path (default 1)", 0},
+    {"mixed-paths", KEY_MIXED_PATHS, NULL, 0, "the requests of a pack go to different paths", 0},
     {"topic-memory", KEY_TOPIC_MEMORY, "KIB", 0,
      "each node's memory of topics, which clients fill on several nodes at once (default: 32 to "
      "128 in one of seven seeds, else it is never full)",
@@ -357,6 +359,9 @@ static error_t parse(int key, char *text, struct argp_state *state)
     case KEY_ASKS:
         arguments->run.asks = (uint32_t)number(state, text, "asks", 1, 1000);
         return 0;
+    case KEY_MIXED_PATHS:
+        arguments->run.mixes_paths = true;
+        return 0;
     case KEY_TOPIC_MEMORY:
         arguments->run.topic_kib = (uint32_t)number(state, text, "topic-memory", 16, 1000000);
         return 0;
@@ -405,6 +410,7 @@ static void print_switches(char *line, size_t bytes, const struct run_options *r
         {run->forges, "forge"},
         {run->rejects, "reject"},
         {run->outlasts_hints, "outlast"},
+        {run->mixes_paths, "mixed-paths"},
     };
     size_t at = 0;
     line[0] = '\0';
@@ -416,7 +422,7 @@ static void print_switches(char *line, size_t bytes, const struct run_options *r
 static void print_replay(char *line, size_t bytes, const struct arguments *arguments)
 {
     char bug[64] = "", asks[32] = "", memory[32] = "", subject[32] = "";
-    char switches[80];
+    char switches[128];
     print_switches(switches, sizeof switches, &arguments->run);
     if (arguments->bug != NULL)
         snprintf(bug, sizeof bug, " --bug %s", arguments->bug);

@@ -66,6 +66,7 @@ simulate --seed 1 --runs 60 --minutes 0.5 --bursts
 simulate --seed 1 --runs 100 --minutes 0.5 --workers
 simulate --seed 1 --runs 40 --minutes 0.5 --workers --nodes 3 --faults none
 simulate --seed 1 --runs 100 --minutes 0.5 --streams
+simulate --seed 1 --runs 100 --minutes 0.5 --mixed-paths
 simulate --seed 1 --runs 20 --minutes 0.5 --traces
 simulate --seed 1 --runs 40 --minutes 0.5 --tenants
 simulate --seed 1 --runs 100 --minutes 0.5 --retries

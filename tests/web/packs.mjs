@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { FakeMesh, text } from './_fake_node.mjs';
-import { HAS_PATHS, readPack } from '../../web/client/codec.js';
+import { HAS_NUMBERS, HAS_PATHS, readPack } from '../../web/client/codec.js';
 
 /** Joins texts or bytes, each behind its length. */
 function parts(...list) {
@@ -26,6 +26,23 @@ test('each request of a pack with paths reaches the handler of its own path', as
     assert.deepEqual((await mesh.all('RESPONSE'))
         .map(({ correlation, body }) => [correlation, new TextDecoder().decode(body)]),
     [[64, 'orders orders/7 get'], [65, 'users users/zoë '], [66, 'orders orders/12 cancel']]);
+    await client.close();
+});
+
+test('each response of a pack with numbers ends its own request', async () => {
+    const mesh = new FakeMesh(), client = await mesh.connect();
+    const calls = ['a', 'b', 'c'].map(path => client.request(path));
+    const [a, b, c] = (await mesh.all('REQUEST'))
+        .map(({ correlation }) => new Uint8Array(BigUint64Array.of(BigInt(correlation)).buffer));
+    const numbered = body => ({
+        kind: 'RESPONSES', flags: HAS_NUMBERS, correlation: 63, fields: { outcome: 0, type: 2 },
+        body, bytes: body.length + 32,
+    });
+    mesh.say(numbered(parts(c, 'C', a, 'A')));
+    mesh.say(numbered(parts(b, '')));
+    assert.deepEqual(await Promise.all(calls), ['A', '', 'C']);
+    for (const body of [parts(a), parts('7', 'x')])
+        assert.throws(() => readPack(numbered(body)), { code: 'INVALID_MESSAGE' });
     await client.close();
 });
 

@@ -626,9 +626,11 @@ export class Client {
         case 'SPREAD':
         case 'PART':
             return this.#calls.part(message);
-        case 'RESPONSES':
-            return readPack(message).forEach((body, at) => this.#calls.answer(
-                Number(message.correlation) + at, { fields: message.fields, body }));
+        case 'RESPONSES': {
+            const { correlation, fields } = message, /** @type {number[]} */ numbers = [];
+            return readPack(message, numbers).forEach((body, at) =>
+                this.#calls.answer(numbers[at] ?? Number(correlation) + at, { fields, body }));
+        }
         default:
             return this.#answer(message, connection);
         }

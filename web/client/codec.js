@@ -25,7 +25,7 @@ import { KINDS, TABLES } from './wire.js';
  *     a message: a range of `bytes`, followed by `tail`, which is a large body
  */
 
-export const WANTS_ANSWER = 1, MERGEABLE = 2, HAS_PATHS = 8;
+export const WANTS_ANSWER = 1, MERGEABLE = 2, HAS_PATHS = 8, HAS_NUMBERS = 16;
 export const EMPTY = new Uint8Array(0);
 const VERSION = 1, CLIENT_CHANNEL = 1, MAGIC = 0x54464557;
 const ENVELOPE_BYTES = 8, HEADER_BYTES = 16, PACK_MAX = 64, PACK_FIELDS_MAX = 512;
@@ -288,19 +288,23 @@ export function readGroups(bytes, table) {
         : readParts(bytes, (at, end, data) => readFields(schemaOf(table), bytes, data, at, end));
 }
 
-/** Reads the values of REQUESTS or RESPONSES. All numbers of a pack differ in their lowest six
- *  bits only. @param {Incoming} message
- *  @param {string[]} [paths] receives the path of each request, if the pack has them */
-export function readPack({ kind, flags, correlation, body, bytes }, paths = []) {
-    const hasPaths = kind === 'REQUESTS' && flags & HAS_PATHS;
+/** Reads the values of REQUESTS or RESPONSES. Consecutive numbers of a pack differ in their lowest
+ *  six bits only. @param {Incoming} message
+ *  @param {(string | number)[]} [labels] receives the path or the number of each, if it has them */
+export function readPack({ kind, flags, correlation, body, bytes }, labels = []) {
+    const labelled = flags & (kind === 'REQUESTS' ? HAS_PATHS : HAS_NUMBERS);
     /** @type {Uint8Array[]} */
     const values = [];
-    readParts(body, (from, end) => (hasPaths && paths.length === values.length
-        ? paths.push(readString(PATH, body, from, end - from) ?? '')
-        : values.push(body.subarray(from, end))));
-    if (paths.length > values.length) malformed('a path has no value');
-    const room = PACK_MAX - (typeof correlation === 'number' ? correlation % PACK_MAX
-        : Number(correlation % BigInt(PACK_MAX)));
+    const view = viewOf(labelled === HAS_NUMBERS ? body : EMPTY);
+    readParts(body, (from, end) => {
+        if (!labelled || labels.length > values.length) values.push(body.subarray(from, end));
+        else if (kind === 'REQUESTS') labels.push(readString(PATH, body, from, end - from) ?? '');
+        else if (end - from === 8) labels.push(Number(view.getBigUint64(from, true)));
+        else malformed('a number of a pack is not 8 bytes');
+    });
+    if (labels.length > values.length) malformed('a path or number has no value');
+    const room = labelled === HAS_NUMBERS ? PACK_MAX : PACK_MAX - (typeof correlation === 'number'
+        ? correlation % PACK_MAX : Number(correlation % BigInt(PACK_MAX)));
     const fieldsBytes = bytes - HEADER_BYTES - body.length;
     if (values.length === 0 || values.length > room || fieldsBytes > PACK_FIELDS_MAX)
         malformed(`a pack of ${values.length} values and ${fieldsBytes} bytes of fields`);

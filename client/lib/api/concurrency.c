@@ -282,15 +282,22 @@ bool concurrency_has_waiting(const struct limiter *limiter)
 static bool enter_fifo(struct job *job, const struct message *message)
 {
     struct concurrency *concurrency = &job->limiter->client->concurrency;
-    size_t bytes = message->fields.bytes + message->body.bytes;
+    uint8_t unpacked[REQUEST_UNPACKED_FIELDS_BYTES_MAX];
+    struct span fields = message->fields;
+    struct writer writer;
+    if (message->path.bytes > 0) {
+        writer_init(&writer, unpacked, sizeof unpacked);
+        request_write_fields(message, &writer);
+        fields = span_of(unpacked, sizeof unpacked - writer.left);
+    }
+    size_t bytes = fields.bytes + message->body.bytes;
     if (concurrency->waiting_bytes >= CONCURRENCY_WAITING_BYTES_MAX ||
         (job->message = malloc(bytes + 1)) == NULL)
         return false;
-    struct writer writer;
     writer_init(&writer, job->message, bytes);
-    writer_span(&writer, message->fields);
+    writer_span(&writer, fields);
     writer_span(&writer, message->body);
-    job->fields_bytes = message->fields.bytes;
+    job->fields_bytes = fields.bytes;
     job->body_bytes = message->body.bytes;
     concurrency->waiting_bytes += bytes;
     list_append(&job->limiter->waiting, &job->link);

@@ -675,12 +675,13 @@ static void set_request_deadline(struct slot *slot, uint32_t timeout_ms)
 /* Calls the handler. Inlined, because every request passes through it. */
 __attribute__((always_inline)) static inline void
 start_request(struct weft_client *client, const struct handler *handler, struct slot *slot,
-              const struct request *request, struct span body, uint32_t timeout_ms)
+              const struct request *request, struct span path, struct span body,
+              uint32_t timeout_ms)
 {
     uint64_t responder = slot_table_number(slot);
     struct weft_incoming incoming = {
         .responder = responder,
-        .path = client_text(request->path),
+        .path = client_text(path),
         .sender = client_id(request->sender),
         .timeout_ms = timeout_ms,
         .is_direct = !session_id_is_none(request->to),
@@ -712,14 +713,15 @@ void handlers_start_turn(struct weft_client *client, const struct turn *turn)
     if (schema_decode(&request_schema, turn->fields, &request) != ERROR_OK)
         return; /* impossible: it was decoded on arrival */
     start_request(client, handlers_find(&client->handlers, turn->kind, turn->path), turn->slot,
-                  &request, turn->body, turn->timeout_ms);
+                  &request, request.path, turn->body, turn->timeout_ms);
 }
 
 void handlers_on_request(struct weft_client *client, const struct message *message)
 {
     struct field_cache *cache = &client->context->received_request;
     const struct request *decoded = field_cache_decode(cache, &request_schema, message->fields);
-    if (decoded == NULL) {
+    struct span path = message->path;
+    if (decoded == NULL || (path.bytes > 0 && path_parse(path, &path) != ERROR_OK)) {
         reject_request(client, message->correlation,
                        "the request could not be parsed; not executed");
         return;
@@ -729,7 +731,9 @@ void handlers_on_request(struct weft_client *client, const struct message *messa
         concurrency_drop(client, SLOT_INCOMING, message->correlation);
         return;
     }
-    const struct handler *handler = handler_cached(&client->handlers, decoded, cache->number);
+    const struct handler *handler =
+        path.bytes > 0 ? handler_for(&client->handlers, path, !session_id_is_none(decoded->to))
+                       : handler_cached(&client->handlers, decoded, cache->number);
     if (handler == nullptr && decoded->may_hand_back) {
         concurrency_hand_back_unread(client, message->correlation);
         return;
@@ -755,7 +759,8 @@ void handlers_on_request(struct weft_client *client, const struct message *messa
         if (!concurrency_admit(handler->limiter, slot, message, timeout_ms, decoded->may_hand_back))
             return;
     }
-    start_request(client, handler, slot, decoded, message->body, timeout_ms);
+    start_request(client, handler, slot, decoded, path.bytes > 0 ? path : decoded->path,
+                  message->body, timeout_ms);
 }
 
 struct weft_text weft_received_affinity(const struct weft_client *client)

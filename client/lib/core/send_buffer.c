@@ -9,7 +9,7 @@
  * never modified.
  *
  * A request or response joins the previous message in a pack (proto/pack.h) if only its value
- * differs and its number is the next. They are joined when queued, because joining at flush time
+ * or path differs and its number is the next. They are joined when queued, because joining at flush time
  * would write everything twice. The pieces of a stream share a message in the same way. No message
  * is delayed for that. */
 #include "client/lib/core/send_buffer.h"
@@ -21,12 +21,12 @@
 #include "proto/field_cache.h"
 #include "proto/kind.h"
 #include "proto/pack.h"
+#include "proto/request.h"
 #include "proto/response_stream.h"
 
 enum {
     BLOCK_CAPACITY_FIRST = 512,
-    COPIED_BYTES_MAX = 4096,    /* up to here a copy costs less than a block for libzmq to free */
-    PACK_BYTES_MAX = 32 * 1024, /* a larger pack saves nothing, and is read only once it is whole */
+    COPIED_BYTES_MAX = 4096, /* up to here a copy costs less than a block for libzmq to free */
     /* Prefetch distance. libzmq's thread used the memory last, often on another core, so each small
      * request would otherwise take a cache miss. */
     AHEAD_BYTES = 768,
@@ -40,7 +40,7 @@ static_assert((int)FIELD_CACHE_BYTES_MAX <= (int)PACK_FIELDS_BYTES_MAX,
 /* The last message of a block, if another one may join it. */
 struct send_tail {
     uint8_t kind; /* its own, or that of the messages in the pack; 0: none may join */
-    bool is_pack;
+    bool is_pack, has_paths;
     size_t at, fields_bytes, body_bytes;
     uint64_t number; /* of the last in it */
 };
@@ -51,6 +51,7 @@ struct send_block {
     uint32_t numbered;     /* how many of its messages have a number */
     size_t response_bytes; /* of its responses, about */
     struct send_tail tail;
+    bool has_paths;        /* it may have a pack with paths */
     bool is_secret;        /* it has credentials, and is wiped before it is freed */
     atomic_int references; /* the buffer, and libzmq while it sends */
     uint8_t bytes[];
@@ -163,7 +164,7 @@ static void start_frame(struct send_block *block)
     block->numbered = 0;
     block->response_bytes = 0;
     block->tail = (struct send_tail){.kind = 0};
-    block->is_secret = false;
+    block->has_paths = block->is_secret = false;
     block->next = NULL;
     atomic_init(&block->references, 1);
 }
@@ -249,16 +250,28 @@ static uint8_t pack_kind(uint8_t kind)
     return kind == KIND_RESPONSE ? KIND_RESPONSES : 0;
 }
 
-/* Returns whether a message may join the last one of the block. */
-static bool can_join(const struct send_block *block, struct span fields, uint8_t kind,
-                     uint64_t correlation, size_t body_bytes)
+static struct span tail_fields(const struct send_block *block)
 {
+    return span_of(block->bytes + block->tail.at + MESSAGE_HEADER_BYTES, block->tail.fields_bytes);
+}
+
+/* Returns whether a message may join the last one of the last block. Sets *path if the pack must
+ * then have paths. A pack to one path stays as it is, because the node forwards it without a copy. */
+static bool can_join(const struct send_buffer *buffer, struct span fields, uint8_t kind,
+                     uint64_t correlation, size_t body_bytes, struct span *path)
+{
+    const struct send_block *block = buffer->last;
     const struct send_tail *tail = &block->tail;
+    struct span others, first_path, first_others;
     if (tail->kind != kind || !pack_may_follow(tail->number, correlation) ||
-        tail->body_bytes + body_bytes > PACK_BYTES_MAX)
+        tail->body_bytes + body_bytes > PACK_BYTES_AIM)
         return false;
-    const uint8_t *last = block->bytes + tail->at;
-    return span_equal(fields, span_of(last + MESSAGE_HEADER_BYTES, tail->fields_bytes));
+    if (!tail->has_paths && span_equal(fields, tail_fields(block)))
+        return true;
+    return kind == KIND_REQUEST && buffer->mixes_paths && tail->is_pack == tail->has_paths &&
+           pack_split_fields(fields, path, &others) &&
+           pack_split_fields(tail_fields(block), &first_path, &first_others) &&
+           span_equal(others, first_others);
 }
 
 static void length_write(uint8_t *at, size_t bytes)
@@ -269,15 +282,25 @@ static void length_write(uint8_t *at, size_t bytes)
 }
 
 /* Turns the last message into a pack. */
-static void pack_begin(struct send_block *block)
+static void pack_begin(struct send_block *block, bool has_paths)
 {
     struct send_tail *tail = &block->tail;
+    struct span path = {}, others;
+    has_paths = has_paths && pack_split_fields(tail_fields(block), &path, &others);
+    size_t added = PACK_LENGTH_BYTES + (has_paths ? PACK_LENGTH_BYTES + path.bytes : 0);
     uint8_t *value = block->bytes + block->used - tail->body_bytes;
-    memmove(value + PACK_LENGTH_BYTES, value, tail->body_bytes);
-    length_write(value, tail->body_bytes);
+    struct writer writer;
+    memmove(value + added, value, tail->body_bytes);
+    writer_init(&writer, value, added);
+    if (has_paths) {
+        pack_write(&writer, path);
+        block->bytes[tail->at + MESSAGE_FLAGS_AT] |= MESSAGE_HAS_PATHS;
+        block->has_paths = tail->has_paths = true;
+    }
+    writer_u32(&writer, (uint32_t)tail->body_bytes);
     block->bytes[tail->at] = pack_kind(tail->kind);
-    block->used += PACK_LENGTH_BYTES;
-    tail->body_bytes += PACK_LENGTH_BYTES;
+    block->used += added;
+    tail->body_bytes += added;
     tail->is_pack = true;
 }
 
@@ -286,9 +309,12 @@ static bool put_joined(struct send_buffer *buffer, struct span fields, uint8_t k
                        uint64_t correlation, struct span body)
 {
     struct send_block *block = buffer->last;
-    if (block == NULL || !can_join(block, fields, kind, correlation, body.bytes))
+    struct span path = {};
+    if (block == NULL || !can_join(buffer, fields, kind, correlation, body.bytes, &path))
         return false;
     size_t before = block->used, bytes = 2 * PACK_LENGTH_BYTES + body.bytes;
+    if (path.bytes > 0) /* its own path, and at most as much for the first one */
+        bytes += 2 * PACK_LENGTH_BYTES + path.bytes + block->tail.fields_bytes;
     if (before + bytes > CLIENT_FRAME_BYTES_AIM ||
         before + bytes - block->tail.at > buffer->message_bytes_max)
         return false;
@@ -296,7 +322,13 @@ static bool put_joined(struct send_buffer *buffer, struct span fields, uint8_t k
         return false;
     struct send_tail *tail = &block->tail;
     if (!tail->is_pack)
-        pack_begin(block);
+        pack_begin(block, path.bytes > 0);
+    if (path.bytes > 0) {
+        length_write(block->bytes + block->used, path.bytes);
+        memcpy(block->bytes + block->used + PACK_LENGTH_BYTES, path.data, path.bytes);
+        block->used += PACK_LENGTH_BYTES + path.bytes;
+        tail->body_bytes += PACK_LENGTH_BYTES + path.bytes;
+    }
     length_write(block->bytes + block->used, body.bytes);
     if (body.bytes > 0)
         memcpy(block->bytes + block->used + PACK_LENGTH_BYTES, body.data, body.bytes);
@@ -510,14 +542,33 @@ static void balance_frames(struct send_buffer *buffer)
     memcpy(first, before->bytes + kept, moved);
     last->used += moved;
     last->tail.at += moved;
+    last->has_paths |= before->has_paths;
     last->numbered += before->numbered - numbered;
     before->used = kept;
     before->numbered = numbered;
 }
 
+static bool keep_all(void *, uint8_t, uint64_t)
+{
+    return true;
+}
+
+/* Takes apart the packs with paths that were made for an earlier node, since this one has not
+ * announced them. */
+static void unmix_paths(struct send_buffer *buffer)
+{
+    const struct send_block *block = buffer->first;
+    while (block != nullptr && !block->has_paths)
+        block = block->next;
+    if (block != nullptr)
+        send_buffer_filter(buffer, keep_all, nullptr);
+}
+
 int send_buffer_flush(struct send_buffer *buffer, struct transport *transport)
 {
     int frames = 0;
+    if (!buffer->mixes_paths)
+        unmix_paths(buffer);
     while (buffer->bytes > 0) {
         if (buffer->first != buffer->last && buffer->first->next == buffer->last)
             balance_frames(buffer); /* only now: earlier, more messages might have followed */
@@ -538,6 +589,8 @@ static void put_raw(struct send_buffer *buffer, uint8_t kind, struct span messag
     writer_init(&writer, block->bytes + block->used, message.bytes);
     writer_span(&writer, message);
     block_commit(buffer, block, kind, message.bytes);
+    block->has_paths |=
+        kind == KIND_REQUESTS && (message.data[MESSAGE_FLAGS_AT] & MESSAGE_HAS_PATHS) != 0;
 }
 
 /* Decides which messages of some blocks stay. */
@@ -555,9 +608,18 @@ static bool put_opened(struct send_buffer *buffer, const struct message *message
     if (message->kind != KIND_REQUESTS && message->kind != KIND_RESPONSES)
         return false;
     uint8_t kind = message->kind == KIND_REQUESTS ? KIND_REQUEST : KIND_RESPONSE;
+    uint8_t bytes[REQUEST_UNPACKED_FIELDS_BYTES_MAX];
     while (pack_next(&pack, kind, &first)) {
-        if (choice.keep(choice.user, kind, first.correlation))
-            (void)put_encoded(buffer, first.fields, kind, first.correlation, first.body);
+        struct span fields = first.fields;
+        if (!choice.keep(choice.user, kind, first.correlation))
+            continue;
+        if (first.path.bytes > 0) {
+            struct writer writer;
+            writer_init(&writer, bytes, sizeof bytes);
+            request_write_fields(&first, &writer);
+            fields = span_of(bytes, sizeof bytes - writer.left);
+        }
+        (void)put_encoded(buffer, fields, kind, first.correlation, first.body);
     }
     return true;
 }

@@ -21,6 +21,7 @@ struct send_buffer {
     size_t bytes_max;
     size_t capacity_hint;     /* size of the next block */
     bool makes_packs;         /* the node supports REQUESTS and RESPONSES */
+    bool mixes_paths;         /* and packs with paths */
     size_t message_bytes_max; /* the node's limit, which also applies to packs */
     /* While retains_unacked: the sent frames that have numbered messages (kind_is_numbered). */
     bool retains_unacked;

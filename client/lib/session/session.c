@@ -393,6 +393,7 @@ static void learn_limits(struct weft_client *client, const struct client_welcome
         client->message_bytes_max = welcome->message_bytes_max;
     client->connection.buffer.message_bytes_max = client->message_bytes_max;
     client->connection.buffer.makes_packs = welcome->takes_packs;
+    client->connection.buffer.mixes_paths = welcome->takes_paths;
 }
 
 static void mark_open(struct weft_client *client, const struct client_welcome *welcome)

@@ -149,7 +149,7 @@ def sessions_resume_on_nodes_of_both_kinds(mesh, release):
     def routed_again():
         return sum(mesh.counters(node)["requests_rerouted"] for node in (old, new))
 
-    for programs in (release.programs, BIN):
+    for programs, words in (release.programs, []), (BIN, ["--subpaths", "1000"]):
         before = [mesh.counters(node)["sessions_resumed"] for node in (old, new)]
         again = routed_again()
         with Proxy(old.clients, (2000, 40000), seed=1) as near, \
@@ -157,7 +157,7 @@ def sessions_resume_on_nodes_of_both_kinds(mesh, release):
             load = mesh.run("weftbench", [
                 os.path.join(programs, "weftbench"), "req", "-s", f"{near.address},{far.address}",
                 "--reconnect", "--check", "--json", "-", "-c", "4", "-P", "4", "-n", "1500",
-                "--warmup", "100ms", "--timeout", "60s", "--seed", "7"])
+                "--warmup", "100ms", "--timeout", "60s", "--seed", "7", *words])
             code = load.wait_exit(120)
             report = json.loads(load.out())
             late = report["checks"].pop("reordered")

@@ -53,7 +53,7 @@ static void receive_request(struct check_bursts *check, struct world *world, uin
 {
     static const uint8_t value[BURST_RESPONSE_BYTES_MAX];
     struct request request;
-    require(schema_decode(&request_schema, message->fields, &request) == ERROR_OK);
+    require(request_read(message, &request) == ERROR_OK);
     item_of(check, request.path)->is_executed = true;
     if (check->clients[role].is_hung)
         return;

@@ -226,7 +226,7 @@ static void handed(struct check_direct *check, struct world *world, uint32_t cli
     uint32_t number = check_direct_number(message->body);
     struct direct_ask *ask = ask_at(check, number);
     struct request request;
-    if (ask == NULL || schema_decode(&request_schema, message->fields, &request) != ERROR_OK ||
+    if (ask == NULL || request_read(message, &request) != ERROR_OK ||
         !span_equal(request.path, span_text(paths[ask->path]))) {
         fail_unless_forged(check->faults, world, "direct",
                            "client %u is given a request that no client made", client);

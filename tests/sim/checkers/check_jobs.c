@@ -216,7 +216,7 @@ static void receive_request(struct check_jobs *check, struct world *world, uint3
     const struct sim_client *worker = &check->clients->all[client];
     struct job *job = job_of(check, decode_value(message->body));
     struct request request;
-    if (job == NULL || schema_decode(&request_schema, message->fields, &request) != ERROR_OK) {
+    if (job == NULL || request_read(message, &request) != ERROR_OK) {
         fail_unless_forged(check->faults, world, "jobs",
                            "client %u receives a request that no client has sent", client);
         return;

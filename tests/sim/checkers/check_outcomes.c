@@ -270,7 +270,7 @@ static void handed(struct check_outcomes *check, struct world *world, uint32_t c
     uint32_t number = check_outcomes_number(message->body);
     struct ask *ask = ask_at(check, number);
     const struct sim_client *record = &check->clients->all[client];
-    if (ask == NULL || schema_decode(&request_schema, message->fields, &request) != ERROR_OK ||
+    if (ask == NULL || request_read(message, &request) != ERROR_OK ||
         !span_equal(request.path, span_text(sim_clients_paths[ask->path]))) {
         fail_unless_forged(check->faults, world, "outcomes",
                            "client %u is given a request that no client made", client);

@@ -244,6 +244,7 @@ static struct world *world_of(const struct run_options *options)
     world->spares_shared_clock = options->spares_shared_clock;
     world->has_controllers = options->has_controllers;
     world->asks_in_a_row = options->asks;
+    world->mixes_paths = options->mixes_paths;
     world->is_strict = options->is_strict;
     world->flaps = options->flaps;
     world->drains_briefly = options->drains_briefly;

@@ -17,6 +17,7 @@ struct run_options {
     uint32_t asks;       /* requests in a row, where a client asks a path */
     uint32_t topic_kib;  /* each node's memory of topics, to be filled; 0: never full */
     bool drains_briefly; /* as in struct world */
+    bool mixes_paths;    /* as in struct world */
     bool flaps;          /* as in struct world */
     bool syncs_always;   /* as in struct world */
     bool is_strict;      /* as in struct world */

@@ -213,6 +213,7 @@ struct world {
     const char *auth_chain; /* of all nodes, and how long a handler may think */
     uint32_t auth_step_ms;  /* 0: the default */
     bool auth_silence_abstains;
+    bool mixes_paths;        /* the requests of a pack go to different paths */
     uint32_t asks_in_a_row;  /* of a client that asks a path; 0: one */
     uint32_t queue_messages; /* of each session at most; 0: the default */
     uint32_t queue_bytes;    /* likewise */

@@ -96,7 +96,7 @@ void sim_clients_say(struct sim_clients *clients, struct world *world, uint32_t 
                      const void *fields, struct span body)
 {
     speech_say(clients, world, client,
-               &(struct saying){kind, correlation, schema, fields, body, 0});
+               &(struct saying){kind, correlation, schema, fields, body, 0, 0});
 }
 
 void sim_clients_ask(struct sim_clients *clients, struct world *world, uint32_t client,
@@ -104,7 +104,7 @@ void sim_clients_ask(struct sim_clients *clients, struct world *world, uint32_t 
                      const void *fields, struct span body)
 {
     speech_say(clients, world, client,
-               &(struct saying){kind, correlation, schema, fields, body, correlation});
+               &(struct saying){kind, correlation, schema, fields, body, correlation, 0});
 }
 
 static void hello_say(struct sim_clients *clients, struct world *world, uint32_t client,
@@ -116,6 +116,11 @@ static void hello_say(struct sim_clients *clients, struct world *world, uint32_t
 
 static const struct client_hello plain_hello = {.version_min = WIRE_VERSION_MIN,
                                                 .version_max = WIRE_VERSION_MAX};
+
+static bool takes_paths(const struct world *world, uint32_t client, const struct sim_client *record)
+{
+    return world->mixes_paths && record->takes_packs && (client + record->visit) % 4 != 0;
+}
 
 void sim_clients_call(struct sim_clients *clients, struct world *world, uint32_t client,
                       uint32_t node, uint32_t team, uint32_t reconnect_ms)
@@ -142,6 +147,7 @@ void sim_clients_call(struct sim_clients *clients, struct world *world, uint32_t
     hello.environment = span_text("simulated");
     hello.reconnect_ms = reconnect_ms;
     hello.takes_packs = record->takes_packs;
+    hello.takes_paths = takes_paths(world, client, record);
     hello.can_move = record->can_move;
     for (uint32_t i = 0; i < clients->watchers_count; i++)
         if (clients->watchers[i].on_hello != NULL)
@@ -526,7 +532,8 @@ static void take_pack(struct sim_clients *clients, struct world *world, uint32_t
     struct message pack = *message, first;
     uint8_t kind = message->kind == KIND_REQUESTS ? KIND_REQUEST : KIND_RESPONSE;
     uint32_t line = record->line;
-    if (!record->takes_packs || pack_count(message) < 2)
+    if (!record->takes_packs || pack_count(message) < 2 ||
+        (!pack_is_uniform(message) && !takes_paths(world, client, record)))
         world_fail(world, "sessions", "client %u is sent a pack that can't be", client);
     clients->requests_heard += kind == KIND_REQUEST;
     clients->responses_heard += kind == KIND_RESPONSE;

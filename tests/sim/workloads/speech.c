@@ -10,9 +10,9 @@
 
 enum { FIELDS_BYTES = 4096, PACK_BYTES = 64 * 1024 };
 
-/* Of one kind, with the same fields and numbers in a row. */
+/* Of one kind, with numbers in a row, and the same fields except for the path of `has_paths`. */
 struct speech {
-    bool gathers;
+    bool gathers, has_paths;
     uint32_t client, visit;
     uint32_t count; /* messages gathered; 0: none */
     enum kind kind;
@@ -31,8 +31,8 @@ struct speech *speech_new(void)
 void speech_write(struct writer *writer, struct sim_client *record, const struct saying *saying)
 {
     const uint8_t *start = writer->next;
-    message_encode(saying->schema, saying->fields, (uint8_t)saying->kind, 0, saying->correlation,
-                   saying->body.bytes, writer);
+    message_encode(saying->schema, saying->fields, (uint8_t)saying->kind, saying->flags,
+                   saying->correlation, saying->body.bytes, writer);
     writer_span(writer, saying->body);
     require(!writer->is_bad);
     if (record->reconnect_ms > 0 && kind_is_numbered(saying->kind))
@@ -83,6 +83,7 @@ static void gathered_say(struct sim_clients *clients, struct world *world)
     struct span fields = span_of(speech->fields, speech->fields_bytes);
     struct saying saying = {
         .kind = speech->kind == KIND_REQUEST ? KIND_REQUESTS : KIND_RESPONSES,
+        .flags = speech->has_paths ? MESSAGE_HAS_PATHS : 0,
         .correlation = speech->first,
         .schema = &encoded_schema,
         .fields = &fields,
@@ -93,7 +94,7 @@ static void gathered_say(struct sim_clients *clients, struct world *world)
     speech->count = 0;
     if (count == 0 || clients->all[speech->client].visit != speech->visit)
         return;
-    if (count == 1) {
+    if (count == 1 && !speech->has_paths) {
         saying.kind = speech->kind;
         saying.body =
             span_of(speech->body + PACK_LENGTH_BYTES, speech->body_bytes - PACK_LENGTH_BYTES);
@@ -103,14 +104,24 @@ static void gathered_say(struct sim_clients *clients, struct world *world)
     say_now(clients, world, speech->client, &saying);
 }
 
+static bool has_same_fields(const struct speech *speech, struct span fields)
+{
+    struct span first = span_of(speech->fields, speech->fields_bytes), path;
+    if (speech->has_paths)
+        require(pack_split_fields(first, &path, &first) &&
+                pack_split_fields(fields, &path, &fields));
+    return span_equal(fields, first);
+}
+
 static bool joins(const struct speech *speech, const struct saying *saying, struct span fields)
 {
     return speech->count > 0 && speech->kind == saying->kind &&
            fields.bytes <= PACK_FIELDS_BYTES_MAX &&
            pack_may_follow(speech->last, saying->correlation) &&
-           (speech->asked != 0) == (saying->asked != 0) &&
-           span_equal(fields, span_of(speech->fields, speech->fields_bytes)) &&
-           speech->body_bytes + PACK_LENGTH_BYTES + saying->body.bytes <= PACK_BYTES;
+           (speech->asked != 0) == (saying->asked != 0) && has_same_fields(speech, fields) &&
+           speech->body_bytes + (speech->has_paths ? fields.bytes + PACK_LENGTH_BYTES : 0) +
+                   PACK_LENGTH_BYTES + saying->body.bytes <=
+               PACK_BYTES;
 }
 
 static void gather(struct sim_clients *clients, struct world *world, const struct saying *saying)
@@ -126,6 +137,8 @@ static void gather(struct sim_clients *clients, struct world *world, const struc
         gathered_say(clients, world);
         speech->visit = clients->all[speech->client].visit;
         speech->kind = saying->kind;
+        speech->has_paths = world->mixes_paths && saying->kind == KIND_REQUEST &&
+                            encoded.bytes <= PACK_FIELDS_BYTES_MAX;
         speech->first = saying->correlation;
         speech->asked = saying->asked;
         speech->fields_bytes = encoded.bytes;
@@ -133,8 +146,12 @@ static void gather(struct sim_clients *clients, struct world *world, const struc
         memcpy(speech->fields, fields, encoded.bytes);
     }
     writer_init(&writer, speech->body + speech->body_bytes, PACK_BYTES - speech->body_bytes);
-    writer_u32(&writer, (uint32_t)saying->body.bytes);
-    writer_span(&writer, saying->body);
+    if (speech->has_paths) {
+        struct span path, others;
+        require(pack_split_fields(encoded, &path, &others));
+        pack_write(&writer, path);
+    }
+    pack_write(&writer, saying->body);
     require(!writer.is_bad);
     speech->body_bytes = PACK_BYTES - writer.left;
     speech->last = saying->correlation;

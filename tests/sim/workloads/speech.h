@@ -16,6 +16,7 @@ struct saying {
     const void *fields;
     struct span body;
     uint64_t asked; /* reported by on_delivered; 0: not reported */
+    uint8_t flags;
 };
 
 /* One number stands for all messages of a pack: the first correlation, and how many follow. */

@@ -208,7 +208,8 @@ static void ask_often(void *state, struct world *world, uint32_t client)
         together = OFTEN; /* no answers to so many would have room */
     speech_gather(requests->clients, client);
     for (uint64_t i = 0; i < together; i++)
-        ask_in(requests, world, client, path, timeout_ms, is_idempotent);
+        ask_in(requests, world, client, world->mixes_paths ? draw_path(world) : path, timeout_ms,
+               is_idempotent);
     speech_end(requests->clients, world);
 }
 

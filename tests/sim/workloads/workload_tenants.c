@@ -153,7 +153,7 @@ static bool publish(struct tenant_work *work, const char *path, size_t bytes, bo
                                 .delivery = EMIT_AT_LEAST_ONCE,
                                 .retain = retains};
     return call(work, WRITER,
-                (struct saying){KIND_EMIT, 0, &emit_schema, &fields, span_of(value, bytes), 0});
+                (struct saying){KIND_EMIT, 0, &emit_schema, &fields, span_of(value, bytes), 0, 0});
 }
 
 /* Returns a path of the noisy tenant, which also names its session. Valid until the next call. */

@@ -26,7 +26,7 @@ struct cluster_client cluster_clients[CLUSTER_CLIENTS];
 enum mesh_address_limit cluster_excess;
 const char *cluster_address;
 bool cluster_repeats;
-bool cluster_takes_packs;
+bool cluster_takes_packs, cluster_takes_paths;
 bool cluster_takes_pieces;
 const char *cluster_owners[CLUSTER_NODES];
 const char *cluster_client_owner;
@@ -116,7 +116,7 @@ void cluster_begin(void)
 {
     cluster_checks_count = 0;
     cluster_repeats = false;
-    cluster_takes_packs = false;
+    cluster_takes_packs = cluster_takes_paths = false;
     cluster_takes_pieces = false;
     memset(cluster_nodes, 0, sizeof cluster_nodes);
     memset(cluster_owners, 0, sizeof cluster_owners);
@@ -222,10 +222,13 @@ static void letter_take(struct cluster_client *client, const struct message *mes
     struct unacked_message *letter = &client->letters[client->unacked_count++];
     struct writer writer;
     letter->message = *message;
-    letter->bytes = malloc(message->fields.bytes + message->body.bytes + 1);
-    writer_init(&writer, letter->bytes, message->fields.bytes + message->body.bytes);
+    size_t bytes = message->fields.bytes + message->body.bytes + message->path.bytes;
+    letter->bytes = malloc(bytes + 1);
+    writer_init(&writer, letter->bytes, bytes);
     writer_span(&writer, message->fields);
     writer_span(&writer, message->body);
+    letter->message.path.data = writer.next;
+    writer_span(&writer, message->path);
     letter->message.fields.data = letter->bytes;
     letter->message.body.data = letter->bytes + message->fields.bytes;
 }

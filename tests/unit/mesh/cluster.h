@@ -94,6 +94,7 @@ extern const char *cluster_cookie;                /* their mesh_input.credential
 extern const char *cluster_address;               /* their mesh_input.address */
 extern bool cluster_repeats;                      /* forward frames come twice */
 extern bool cluster_takes_packs;                  /* sessions that open from now on read packs */
+extern bool cluster_takes_paths;                  /* and those with paths or numbers */
 extern bool cluster_takes_pieces;                 /* the same of pieces */
 extern uint64_t cluster_hash;                     /* of every output and every byte that left */
 extern cluster_tap_fn *cluster_tap;               /* NULL: none */

@@ -10,6 +10,7 @@ uint32_t cluster_open(uint32_t node, const char *key, const char *value)
     uint32_t client = cluster_connect(node);
     struct client_hello hello = {.version_min = 1, .version_max = 1, .client_type = span_text("c")};
     hello.takes_packs = cluster_takes_packs;
+    hello.takes_paths = cluster_takes_paths;
     hello.takes_pieces = cluster_takes_pieces;
     struct property property = {.key = span_text(key), .value = span_text(value)};
     uint8_t group[512];

@@ -37,6 +37,9 @@ VALID = [
     ("part_ok", client("PART", 31, session=OTHER, outcome=0, type=2, body=b"hi yourself")),
     ("part_offline", client("PART", 31, session=OTHER, outcome=11, name="meter-7")),
     ("part_with_principal", client("PART", 31, session=OTHER, outcome=11, principal="pump-8")),
+    ("part_with_app_code", client("PART", 31, session=OTHER, outcome=1, app_code="OUT_OF_STOCK")),
+    ("response_with_app_code", client("RESPONSE", 31, outcome=2, app_code="db.down-2")),
+    ("response_overloaded", client("RESPONSE", 31, outcome=1, message="busy", is_overloaded=True)),
     ("part_unhandled", client("PART", 31, session=SESSION, outcome=4,
                               message="the session does not listen on chat")),
     ("response_of_a_filter", client(

@@ -75,7 +75,7 @@ static void add_job(struct sim_streamers *streamers, struct world *world, struct
     struct request request;
     struct streamer_job job = {.correlation = message->correlation, .run = ++streamers->runs};
     if (worker->count == STREAMER_JOBS_MAX || message->body.bytes != sizeof job.plan ||
-        schema_decode(&request_schema, message->fields, &request) != ERROR_OK)
+        request_read(message, &request) != ERROR_OK)
         return;
     memcpy(&job.plan, message->body.data, sizeof job.plan);
     if (job.plan.piece_bytes < sizeof(struct stream_piece) ||

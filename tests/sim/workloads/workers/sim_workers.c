@@ -244,7 +244,7 @@ static void add_task(struct sim_workers *workers, struct world *world, struct wo
 {
     struct request request;
     uint32_t number = check_jobs_number(workers->jobs, message);
-    if (number == 0 || schema_decode(&request_schema, message->fields, &request) != ERROR_OK)
+    if (number == 0 || request_read(message, &request) != ERROR_OK)
         return; /* check_jobs reports it */
     if (worker->count == worker->capacity) {
         worker->capacity = worker->capacity == 0 ? 16 : 2 * worker->capacity;

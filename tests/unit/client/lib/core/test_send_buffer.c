@@ -6,6 +6,7 @@
 #include "proto/field_cache.h"
 #include "proto/kind.h"
 #include "proto/pack.h"
+#include "proto/request.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -498,6 +499,76 @@ Test(send_buffer, packs_can_be_thinned_out_and_sent_again)
     expect_frame(&batch, "REQUESTS 3 a: x y; ");
     send_buffer_acknowledge(&batch, 2);
     cr_assert_null(batch.unacked_first);
+    send_buffer_clear(&batch);
+}
+
+static bool keep_each(void *, uint8_t, uint64_t)
+{
+    return true;
+}
+
+/* Queues requests whose value is their path, numbered from 1. */
+static void put_paths(struct send_buffer *batch, const char *paths)
+{
+    for (uint64_t i = 0; paths[i] != '\0'; i++) {
+        const uint8_t encoded[] = {1, 1, (uint8_t)paths[i], 2, 1, VALUE_STRING};
+        const struct span fields = span_of(encoded, sizeof encoded);
+        cr_assert(send_buffer_put(batch, &encoded_schema, &fields, KIND_REQUEST, 1 + i,
+                                  span_of(&paths[i], 1)));
+    }
+}
+
+/* Requires a frame with these paths, in which a comma ends each message. */
+static void expect_paths(struct send_buffer *batch, const char *expected)
+{
+    char text[64] = "", *end = text;
+    struct reader reader;
+    struct message message, first;
+    struct request request;
+    enum error error;
+    zmq_msg_t frame;
+    uint64_t number = 1;
+    (void)zmq_msg_init(&frame);
+    cr_assert_eq(send_buffer_flush(batch, &transport), 1);
+    cr_assert_geq(zmq_msg_recv(&frame, receiver, ZMQ_DONTWAIT), 0);
+    reader_init(&reader, span_of(zmq_msg_data(&frame), zmq_msg_size(&frame)));
+    (void)reader_span(&reader, ENVELOPE_CLIENT_BYTES);
+    for (; message_next(&reader, &message, &error); *end++ = ',') {
+        bool is_pack = message.kind == KIND_REQUESTS;
+        first = message;
+        for (uint32_t left = is_pack ? pack_count(&message) : 1; left > 0; left--) {
+            cr_assert(!is_pack || pack_next(&message, KIND_REQUEST, &first));
+            cr_assert_eq(request_read(&first, &request), ERROR_OK);
+            cr_assert(span_equal(request.path, first.body) && first.correlation == number++);
+            *end++ = (char)request.path.data[0];
+        }
+    }
+    cr_assert_str_eq(text, expected);
+    (void)zmq_msg_close(&frame);
+}
+
+Test(send_buffer, requests_to_different_paths_share_a_pack)
+{
+    struct send_buffer batch;
+    send_buffer_init(&batch, SIZE_MAX);
+    batch.makes_packs = batch.mixes_paths = true;
+    put_paths(&batch, "aaabcca");
+    expect_paths(&batch, "aaa,bcca,");
+    put_paths(&batch, "abba");
+    send_buffer_filter(&batch, keep_each, nullptr);
+    expect_paths(&batch, "abba,");
+    send_buffer_clear(&batch);
+}
+
+Test(send_buffer, a_pack_with_paths_is_taken_apart_for_a_node_that_lacks_them)
+{
+    struct send_buffer batch, held;
+    send_buffer_init(&batch, SIZE_MAX);
+    send_buffer_init(&held, SIZE_MAX);
+    batch.makes_packs = held.makes_packs = held.mixes_paths = true;
+    put_paths(&held, "abba");
+    send_buffer_append(&batch, &held);
+    expect_paths(&batch, "a,bb,a,");
     send_buffer_clear(&batch);
 }
 
