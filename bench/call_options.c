@@ -6,7 +6,6 @@
 
 #include "bench/draw.h"
 #include "client/weft_requests.h"
-#include "proto/request.h"
 
 uint32_t call_options_key_index(const struct bench_settings *settings, uint64_t number)
 {
@@ -18,7 +17,7 @@ enum weft_error call_options_request(const struct bench_settings *settings, uint
                                      const struct weft_value *value, weft_response_fn *callback,
                                      void *user)
 {
-    [[gnu::uninitialized]] char subpath[PATH_BYTES_MAX + 16];
+    [[gnu::uninitialized]] char subpath[2048]; /* twice the longest path */
     if (settings->subpaths > 0) {
         double draw = draw_uniform(settings->seed, DRAW_SUBPATH, number);
         snprintf(subpath, sizeof subpath, "%s/%" PRIu32, path,

@@ -401,8 +401,8 @@ static bool add_to_batch(struct request_batch *batch, struct message *message)
 }
 
 /* Handles an accepted message of requests, together with those that follow it in the frame and need
- * no check of the backlog. Each of them may be refused, so together they stay below the threshold of
- * that check. Clears *may_batch if the frame's further requests are unlikely to gain. */
+ * no check of the backlog. Each of them may be refused, so together they stay below the threshold
+ * of that check. Clears *may_batch if the frame's further requests are unlikely to gain. */
 [[gnu::noinline]] static struct session *accept_batch(struct mesh *mesh, struct session *session,
                                                       uint32_t connection, struct message message,
                                                       struct reader *frame, bool *may_batch)

@@ -118,8 +118,8 @@ static enum error dispatch_service_message(struct mesh *mesh, uint64_t sender,
     }
 }
 
-/* Handles a pack as a whole, or else its messages singly. Once the first responses have been handled,
- * the rest may still answer a whole pack. */
+/* Handles a pack as a whole, or else its messages singly. Once the first responses have been
+ * handled, the rest may still answer a whole pack. */
 static enum error process_pack(struct mesh *mesh, uint64_t sender, const struct message *pack)
 {
     struct message rest = *pack, first;

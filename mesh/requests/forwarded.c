@@ -120,8 +120,11 @@ static bool send_to_chosen(struct requests *requests, struct inflight *inflight,
             ? NULL
             : local_handlers_find_above(requests->local_handlers, session->slot, HANDLER_REQUEST,
                                         payload->path);
-    if (local_handler == NULL)
+    if (local_handler == NULL) {
         local_handler = find_substitute(requests, inflight, payload, &is_random);
+        if (local_handler != nullptr) /* there, it may overtake requests from another pack */
+            count(requests->env.context, COUNTER_requests_rerouted);
+    }
     return local_handler != NULL &&
            deliver_forwarded(requests, inflight, payload, local_handler,
                              (struct slot_claim){request->offer, request->callers}) &&

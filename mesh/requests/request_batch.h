@@ -63,8 +63,8 @@ struct request_batch {
  * follows. */
 bool request_batch_is_worthwhile(const struct message *message, struct reader rest);
 
-/* Begins an empty batch with the fields of a REQUEST or REQUESTS. Returns false if they ask for more
- * than a plain request to a path.
+/* Begins an empty batch with the fields of a REQUEST or REQUESTS. Returns false if they ask for
+ * more than a plain request to a path.
  *   count_max  how many requests it may hold; at least those of that message */
 bool request_batch_begin(struct request_batch *batch, struct requests *requests,
                          struct session *session, const struct message *message,

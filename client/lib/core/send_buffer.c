@@ -9,9 +9,9 @@
  * never modified.
  *
  * A request or response joins the previous message in a pack (proto/pack.h) if only its value
- * or path differs and its number is the next. They are joined when queued, because joining at flush time
- * would write everything twice. The pieces of a stream share a message in the same way. No message
- * is delayed for that. */
+ * or path differs and its number is the next. They are joined when queued, because joining at flush
+ * time would write everything twice. The pieces of a stream share a message in the same way. No
+ * message is delayed for that. */
 #include "client/lib/core/send_buffer.h"
 
 #include <stdatomic.h>
@@ -256,7 +256,8 @@ static struct span tail_fields(const struct send_block *block)
 }
 
 /* Returns whether a message may join the last one of the last block. Sets *path if the pack must
- * then have paths. A pack to one path stays as it is, because the node forwards it without a copy. */
+ * then have paths. A pack to one path stays as it is, because the node forwards it without a
+ * copy. */
 static bool can_join(const struct send_buffer *buffer, struct span fields, uint8_t kind,
                      uint64_t correlation, size_t body_bytes, struct span *path)
 {

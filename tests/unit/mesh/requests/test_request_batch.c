@@ -1,5 +1,5 @@
-/* test_request_batch.c - checks that a node sorts a frame's requests into one pack for each handler,
- * and that each of them still has the outcome that it would have alone. */
+/* test_request_batch.c - checks that a node sorts a frame's requests into one pack for each
+ * handler, and that each of them still has the outcome that it would have alone. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
