@@ -662,7 +662,7 @@ class Inbox:
             self._admit(channel, message)
             return
         (path, kind, _), body = plain, message.body
-        for entry in self._matching(path):
+        for entry in self._index.matching(path) if "$" not in path else self._matching(path):
             if not entry.key.group:
                 for consumer in entry.consumers:
                     consumer.feed.put(plain_update_of(path, kind, body), len(body))

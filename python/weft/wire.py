@@ -364,6 +364,20 @@ def message(kind: int, fields: bytes = b"", body: bytes = b"", correlation: int 
     return HEADER.pack(kind, flags, len(fields), len(body), correlation) + fields + body
 
 
+def _has_large_body(frame: Frame) -> bool:
+    """Guesses that from the first messages. Small ones are cheaper to slice from a copy of their
+    frame than from a view."""
+    at = len(ENVELOPE)
+    for _ in range(4):
+        if at + HEADER.size > len(frame):
+            break
+        _, _, fields_bytes, body_bytes, _ = _header_at(frame, at)
+        if body_bytes >= LARGE_BYTES:
+            return True
+        at += HEADER.size + fields_bytes + body_bytes
+    return False
+
+
 def messages(frame: Frame) -> list[Message]:
     """Takes a frame apart. Raises Malformed if any of it can't be read."""
     at, end = len(ENVELOPE), len(frame)
@@ -372,6 +386,8 @@ def messages(frame: Frame) -> list[Message]:
             raise Malformed("no frame for a client of weft")
         if frame[4] != ENVELOPE[4]:
             raise Malformed(f"wire version {frame[4]}", Code.VERSION_MISMATCH)
+    if not (isinstance(frame, bytes) or _has_large_body(frame)):
+        frame = bytes(frame)
     found: list[Message] = []
     header_bytes = HEADER.size
     try:

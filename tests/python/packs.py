@@ -38,7 +38,8 @@ class Packs(ClientTest):
                          {64: (Code.OK, b"orders/7=a"), 65: (Code.OK, b"orders/7=")})
 
     async def test_each_request_has_its_path_and_handler(self):
-        frame = pack(64, [b"orders/7", b"get", b"users/1", b"", "orders/é".encode(), b"x"])
+        frame = pack(64, [b"orders/7", b"get", b"users/1", bytes(wire.LARGE_BYTES),
+                          "orders/é".encode(), b"x"])
         for form in bytes, memoryview:
             self.assertEqual(await self.answers(form(frame)), {
                 64: (Code.OK, b"orders/7=get"), 65: (Code.OK, b"user"),
