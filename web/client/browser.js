@@ -21,3 +21,6 @@ export const takeBuffer = size => new ArrayBuffer(size);
 
 /** @type {typeof import('./pool.js').recycle} */
 export const recycle = () => {};
+
+/** @type {typeof import('./scavenge.js').hastenScavenge} */
+export const hastenScavenge = () => {};

@@ -1,19 +1,9 @@
 // chunks.js - reads a frame from the chunks in which it has arrived under Node.js, without joining
 // them first. Only what spans two chunks is copied, and large bodies, each to a buffer of its own.
 import { EMPTY, join, LARGE_BYTES, Reader, sizeOf, unshared, viewOf } from './codec.js';
+import { hastenScavenge } from './scavenge.js';
 
 const { Buffer } = /** @type {any} */ (globalThis);
-const SLOT_BYTES = 8, ARRAY_SLOTS_MAX = 8192; // larger arrays would not be allocated as cheaply
-/** @type {unknown[]} */ const sink = []; // or the compiler would remove the allocations
-
-/** Allocates garbage of half the size of a body. V8 schedules its cheap collections by the
- *  heap alone, but counts buffers towards a full one. Without this, a program that allocates little
- *  else has a full collection for each 12 MB that it receives, which doubles its CPU time.
- *  @param {number} size */
-function hastenScavenge(size) {
-    for (let slots = Math.ceil(size / 2 / SLOT_BYTES); slots > 0; slots -= ARRAY_SLOTS_MAX)
-        sink[0] = new Array(Math.min(slots, ARRAY_SLOTS_MAX));
-}
 
 export class ChunkReader extends Reader {
     #later; // the next one is last

@@ -3,6 +3,7 @@
 import { readGroups, unshared } from './codec.js';
 import { applyDelta } from './delta.js';
 import { isNewer } from './places.js';
+import { hastenScavenge } from './scavenge.js';
 import { fromWire } from './values.js';
 
 const STRING = 2;
@@ -105,6 +106,7 @@ export class Texts {
 
     /** @param {Fields} fields @param {Whole} whole @param {boolean} grows */
     #store({ path, term, instance, n }, whole, grows) {
+        if (!grows) hastenScavenge(2 * whole.bytes.length); // the program gets a copy
         this.forget(path);
         this.#bases.set(path, { version: { term, instance, n }, whole, grows });
         this.#bytes += whole.bytes.length;
