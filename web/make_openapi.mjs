@@ -116,7 +116,7 @@ const changed = object({
 const SCHEMAS = {
     Reason: object({
         code: text('The error code, such as NO_HANDLER.'), message: text('An explanation.'),
-        app_code: text("With REJECTED or HANDLER_ERROR: the handler's own code, if it gave one."),
+        appCode: text("With REJECTED or HANDLER_ERROR: the handler's own code, if it gave one."),
         mayHaveRun: flag('Whether the call may have been executed.'),
         retryAfter: number('With LIMIT_REACHED: milliseconds until the rate limit allows a retry.'),
         line: number('With INVALID_FILTER: the line of the syntax error, from 1.'),

@@ -36,7 +36,7 @@ void api_routes_add_reason(struct bytebuf *out, const struct api_error *failure)
     json_write_open(out, "error", '{');
     json_write_text(out, "code", span_text(error_name(failure->code)));
     if (request_is_app_code(failure->app_code))
-        json_write_text(out, "app_code", failure->app_code);
+        json_write_text(out, "appCode", failure->app_code);
     json_write_text(out, "message",
                     errmsg.bytes > 0 ? errmsg : span_text(error_description(failure->code)));
     if (failure->retry_after_ms > 0)

@@ -166,7 +166,7 @@ func isSigned(secret []byte, header http.Header, body []byte) bool {
 // A CallError is the error of a request, as the node reports it.
 type CallError struct {
 	Code       string `json:"code"`
-	AppCode    string `json:"app_code"`
+	AppCode    string `json:"appCode"`
 	Message    string `json:"message"`
 	MayHaveRun bool   `json:"mayHaveRun"`
 }

@@ -49,7 +49,7 @@ def orders_pass_through_go(mesh: Mesh) -> None:
 
     def error_of(item: str, count: int = 2) -> tuple[Any, ...]:
         error = order(item, count)["error"]
-        return error["code"], error.get("app_code"), error["message"]
+        return error["code"], error.get("appCode"), error["message"]
 
     a, b = two(mesh)
     worker = Worker(mesh, b)

@@ -103,7 +103,7 @@ await withMesh(async mesh => {
         [order(a, GOOD, ['tea', 'rice']), order(a, BAD, ['tea', 'gold'])]);
     assert.deepEqual(good.value, { cents: 580 }, JSON.stringify(good));
     assert.match(JSON.stringify(bad), /the stream is incomplete after 1 pieces/);
-    assert.match(JSON.stringify(bad), /"app_code":"UNKNOWN_ITEM"/);
+    assert.match(JSON.stringify(bad), /"appCode":"UNKNOWN_ITEM"/);
     await Promise.all(stops.map(stop => stop()));
     assert.deepEqual(tree(spans, GOOD), expected('rice', ''));
     assert.deepEqual(tree(spans, BAD), expected('gold', ', failed'));

@@ -29,7 +29,7 @@ def as_told(handler: ShopHandler, post: Any) -> None:
 
 def error_of(node: Any, path: str, *response: Any) -> tuple[Any, ...]:
     error = _http.Api(node)("request", path=path, value=response, timeout="1m")[1]["error"]
-    return error["code"], error.get("app_code"), error["message"]
+    return error["code"], error.get("appCode"), error["message"]
 
 
 def deliberate_errors_reach_the_caller(mesh: Mesh) -> None:

@@ -16,7 +16,10 @@ SOLD_OUT = "no tea left", "--error", "REJECTED", "--app-code", "OUT_OF_STOCK"
 
 
 def summary(error: dict[str, Any]) -> tuple[Any, ...]:
-    return error.get("code", error.get("outcome")), error.get("app_code"), error["message"]
+    """Takes an error of the HTTP API, which has `code`, or of weftctl."""
+    if "code" in error:
+        return error["code"], error.get("appCode"), error["message"]
+    return error["outcome"], error.get("app_code"), error["message"]
 
 
 def lines(text: str | bytes) -> list[Any]:
@@ -43,7 +46,7 @@ def a_code_crosses_nodes_and_a_service_in_between(mesh: Mesh) -> None:
             check(problems == f"weftctl: {': '.join(filter(None, wanted))}\n", problems)
         for inner in "secret", "busy":
             error = api.fails(502, "HANDLER_ERROR", "request", path="orders", value=inner)
-            check("app_code" not in error and "see its log" in error["message"], error)
+            check("appCode" not in error and "see its log" in error["message"], error)
 
 
 def parts_and_the_ends_of_streams_have_codes(mesh: Mesh) -> None:
