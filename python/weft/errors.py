@@ -92,8 +92,8 @@ class Deliberate(Exception):
     app_code: str | None = None  # a subclass may set it
     _is_passed_on = False  # `around_request` has raised it, so it has come out of a call
 
-    def __init__(self, *text: object, app_code: str | None = None) -> None:
-        super().__init__(*text)
+    def __init__(self, text: object = "", *, app_code: str | None = None) -> None:
+        super().__init__(text)
         if app_code is not None:
             if not is_app_code(app_code):
                 raise Error(Code.INVALID_ARGUMENT, f"app_code is {app_code!r:.80}, but must be 1 "
@@ -115,8 +115,8 @@ class Overloaded(Deliberate):
     """Raise it in a handler that is too busy, before the request has had an effect. The caller gets
     OVERLOADED with the text."""
 
-    def __init__(self, *text: object) -> None:
-        super().__init__(*text)
+    def __init__(self, text: object = "") -> None:
+        super().__init__(text)
 
 
 def error_of(message: Message) -> Error:

@@ -91,6 +91,8 @@ class Outcomes(LoggingTest):
         for code in "", "a b", "ä", "x" * 65, "x\n", 7:
             with self.assertRaisesRegex(weft.Error, "INVALID_ARGUMENT: app_code is"):
                 weft.Fail("no", app_code=code)
+        with self.assertRaises(TypeError):
+            weft.Reject("no", "OUT_OF_STOCK")
         error = weft.Reject("no")
         error.app_code = "a b"
         await self.check(error, HIDDEN)

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import { format } from 'node:util';
-import { WeftError } from '../../web/client/weft.js';
+import { connect, WeftError } from '../../web/client/weft.js';
 import { ERRORS } from '../../web/client/wire.js';
 import { FakeMesh, sleep } from './_fake_node.mjs';
 import { HANDLER_ERROR, REJECTED } from './_streams.mjs';
@@ -76,6 +76,7 @@ test('an invalid application code is an error where it is created', () => {
         assert.throws(() => new WeftError('REJECTED', 'no', { appCode }),
             { code: 'INVALID_ARGUMENT', message: /1 to 64/ });
     assert.throws(() => new WeftError('OVERLOADED', 'no', { appCode: 'A' }), /requires the code/);
+    assert.throws(() => new WeftError('REJECTED', 'no', { app_code: 'A' }), /as appCode/);
 });
 
 test('the type ErrorCode has every code of the wire', () => {
@@ -171,4 +172,14 @@ test('disposing of a client lets its shutdown finish', async context => {
     const asked = ask(), isComplete = client.shutdown();
     await Promise.all([client[Symbol.asyncDispose](), mesh.done('UNREGISTER')]);
     assert.deepEqual([(await asked).outcome, await isComplete], [0, true]);
+});
+
+test('arguments in the form of other libraries are explained', async context => {
+    const { mesh, client } = await serve(context, () => {});
+    const warn = context.mock.method(console, 'warn', () => {});
+    await assert.rejects(client.request('a', 1, { idempotent: 'false' }), /true or false/);
+    await assert.rejects(connect('ws://a/weft,ws://b/weft'), /as an array/);
+    client.request('a', 1, 5000).catch(() => {});
+    await mesh.heard('REQUEST');
+    assert.match(warn.mock.calls[0].arguments[0], /request\(\) ignores its last argument/);
 });

@@ -23,6 +23,7 @@ function shuffle(list) {
  *  @param {string} text */
 function complete(text) {
     let url;
+    if (/,\s*wss?:/.test(text)) throw mistake('pass several addresses as an array');
     try {
         url = new URL(text, globalThis.location?.href);
     } catch {

@@ -37,6 +37,7 @@ export const ProgramError = class WeftError extends Error {
         this.incomplete = false;
         this.code = /** @type {import('./weft.js').ErrorCode} */ (code);
         this.appCode = checkAppCode(more.appCode, code);
+        if (this[IS_OF_PROGRAM] && 'app_code' in more) throw mistake('write app_code as appCode');
         this.mayHaveRun = more.mayHaveRun
             ?? (MAY_HAVE_RUN.has(code) || code.startsWith('ERROR_'));
         /** @type {number | undefined} */ this.line = more.line;

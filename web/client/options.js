@@ -18,7 +18,9 @@ export function unknownOptions(options, known) {
 /** Warns once about each unknown option. @param {string} what names the call
  *  @param {object | undefined} options @param {string[]} known */
 export function warnOptions(what, options, known) {
-    if (typeof options === 'object')
+    if (typeof options === 'number' || typeof options === 'string')
+        hint(`${what} ignores its last argument. It takes an object with ${known.join(', ')}`);
+    else if (typeof options === 'object')
         for (const name of unknownOptions(options, known))
             hint(`${what} ignores the option "${name}". It takes ${known.join(', ')}`);
 }

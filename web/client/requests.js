@@ -197,6 +197,7 @@ export class Requests {
         if (typeof path !== 'string') throw mistake('the path must be a string');
         const { signal, affinity, headers, idempotent = options.isIdempotent ?? false } = options;
         checkAffinity(affinity, request);
+        if (typeof idempotent === 'string') throw mistake('idempotent takes true or false');
         let timeout = milliseconds(options.timeout ?? REQUEST_MS, 'timeout');
         if (parent) timeout = parent.limit(timeout || REQUEST_MS);
         const wire = toBody(request.value);
