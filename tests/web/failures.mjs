@@ -183,3 +183,14 @@ test('arguments in the form of other libraries are explained', async context => 
     await mesh.heard('REQUEST');
     assert.match(warn.mock.calls[0].arguments[0], /request\(\) ignores its last argument/);
 });
+
+test('the stack of a failed call has the function that awaits it', async context => {
+    const { mesh, client } = await serve(context, () => {});
+    async function lookUpUser() {
+        await client.request('users/1');
+    }
+    const failure = lookUpUser().catch(error => error);
+    const { correlation } = await mesh.heard('REQUEST');
+    mesh.say({ kind: 'RESPONSE', correlation, fields: { outcome: NO_HANDLER } });
+    assert.match((await failure).stack, /lookUpUser/);
+});

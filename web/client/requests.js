@@ -96,9 +96,15 @@ export class Requests {
     async request(read, path, value, options = {}) {
         warnOptions('request()', options, REQUEST_OPTIONS);
         const request = { path, value, to: options.to };
-        return read(await (this.#hook
-            ? this.#intercept(request, options, own => this.#send(request, own))
-            : this.#send(request, options)));
+        try {
+            return read(await (this.#hook
+                ? this.#intercept(request, options, own => this.#send(request, own))
+                : this.#send(request, options)));
+        } catch (error) {
+            // It was created where the response was read. Here, the stack has who awaits it.
+            if (error instanceof WeftError) /** @type {any} */ (Error).captureStackTrace?.(error);
+            throw error;
+        }
     }
 
     /** @param {string} path @param {any} value
