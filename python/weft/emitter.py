@@ -18,7 +18,9 @@ from .topics import Topics
 from .values import Value, value_encode
 from .wire import Message
 
-BURST_BYTES, MESSAGE_BYTES = 256 * 1024, 256  # each message counts for at least that
+# A message counts for at least 512 bytes, so two bursts have at most 1,024. That is the default
+# window, which is all that a subscriber in the same event loop can receive in one turn.
+BURST_BYTES, MESSAGE_BYTES = 256 * 1024, 512
 YIELD_S = 0.005  # a loop that only emits lets its messages leave, and other tasks run, this often
 _EMIT, _ABSENT = int(Kind.EMIT), Absent.VALUE  # looking up a member of an enum is slow
 
@@ -62,7 +64,7 @@ class Emitter(Topics):
         session, size = self._session, len(encoded) + len(body)
         session.check(size)
         session.here.say(_EMIT, encoded, body)
-        self._burst_bytes += MESSAGE_BYTES + size
+        self._burst_bytes += size if size > MESSAGE_BYTES else MESSAGE_BYTES
         if (self._burst_bytes >= BURST_BYTES or self._burst_before is not None or
                 self._clock() > self._yield_at):
             await self._pace()

@@ -150,17 +150,17 @@ class Emitting(EmitTest):
         await asyncio.sleep(0.01)
         self.assertEqual(self.nodes[0].count(Kind.EMIT, Kind.SUBSCRIBE), 0)
 
-    async def test_a_loop_at_level_0_waits_for_the_node(self):
+    async def test_a_loop_at_level_0_is_at_most_a_subscribers_window_ahead_of_the_node(self):
         a = self.nodes[0]
         a.is_slow = True
 
         async def produce():
-            for count in range(2500):
+            for count in range(1250):
                 await self.client.emit("a", count)
 
         loop = asyncio.ensure_future(produce())
         first, _ = await self.taken(a, Kind.ACK)
-        self.assertTrue(1800 < a.count(Kind.EMIT) <= 2048)
+        self.assertEqual(a.count(Kind.EMIT), weft.Options().window)
         a.say(Kind.DONE, number=first.correlation)
         await loop
 

@@ -2,6 +2,7 @@
 // find the end of a turn, so both run these tests.
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { readWindow } from '../../web/client/credit.js';
 import { block } from './_clock.mjs';
 import { answer, FakeMesh, sleep, text } from './_fake_node.mjs';
 
@@ -41,14 +42,14 @@ test('a run of messages to one path keeps the type and the options of each', asy
         ['a,2', 'a,2', 'a,1', 'a,2,true', 'a,2', 'b,4', 'b,4']);
 });
 
-test('a loop waits while the node is behind', async context => {
+test("a loop is at most a subscriber's window ahead of the node", async context => {
     const { mesh, client } = await start(context);
     let sent = 0;
     const loop = (async () => {
-        for (; sent < 3000; sent++) await client.emit('a', 1);
+        for (; sent < 1500; sent++) await client.emit('a', 1);
     })();
     const [first] = await mesh.all('ACK');
-    assert.equal(sent, 2047);
+    assert.equal(sent + 1, readWindow()); // the last one is queued, and waits
     mesh.say({ kind: 'DONE', correlation: first.correlation });
     await loop;
 });

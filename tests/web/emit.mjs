@@ -113,10 +113,10 @@ test('a loop at level 0 waits for the node, and unsent messages fail over', asyn
     const { mesh, client, reconnect } = await start(context);
     let count = 0;
     const loop = (async () => {
-        for (; count < 2500; count++) await client.emit('a', count);
+        for (; count < 1250; count++) await client.emit('a', count);
     })();
     const [first] = await mesh.all('ACK');
-    assert.ok(count > 2000 && count < 2048, `${count} were queued`);
+    assert.ok(count > 1000 && count < 1024, `${count} were queued`);
     mesh.say({ kind: 'DONE', correlation: first.correlation });
     await loop;
     await mesh.all('EMIT');

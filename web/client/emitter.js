@@ -17,8 +17,9 @@ const OPTIONS = [...EMIT_OPTIONS, ...CALL_OPTIONS];
 const BINARY = 3;
 const RETAINED_HEADERS_BYTES_MAX = 3 * 1024;
 const TTL_MS_MIN = 1000, TTL_MS_MAX = 3653 * 86400000;
-// A message counts for at least 256 bytes, so that a loop yields after 2,048 of them.
-const BURST_BYTES = 256 * 1024, MESSAGE_BYTES = 256;
+// A message counts for at least 512 bytes, so two bursts have at most 1,024. That is the default
+// window, which is all that a subscriber in the same event loop can receive in one turn.
+const BURST_BYTES = 256 * 1024, MESSAGE_BYTES = 512;
 const QUEUED = Object.freeze({ dropped: 0 }), QUEUED_NOW = Promise.resolve(QUEUED);
 const NOT_A_PATH = /^$|\*|\/\/|(^|\/)\+(\/|$)/;
 
