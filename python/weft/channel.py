@@ -25,6 +25,7 @@ _PACKS = frozenset({Kind.REQUESTS, Kind.RESPONSES})
 _UNNUMBERED_MAX = _GOODBYE
 _header_of, _HEADER_BYTES = wire.HEADER.pack, wire.HEADER.size
 BATCH_S = 0.0002  # shorter jobs share a frame, which would cost more than they do
+NODE_LOST = "its node was lost before it answered"  # the text of calls that a failover cuts
 
 Receiver = Callable[["Channel", Message], None]
 

@@ -30,6 +30,7 @@ from .outcomes import failure_encode, fit_text, is_deliberate
 from .paths import normal_path
 from .producers import Producers, is_stream
 from .records import NOBODY, NodeAnswer, Previous, answers_of, nodes_of
+from .resends import call_idempotent, send_until_served
 from .responses import TEXT_BYTES, headers_of, success_of
 from .session import Session, check_target, fields_of
 from .slots import Slots, call_when_awaited, check_concurrency
@@ -39,10 +40,8 @@ from .values import Value, value_decode, value_encode
 from .wire import Message, SessionId
 
 TO_PATH, TO_SESSION = 1, 4  # kinds of handlers, as REGISTER has them
-WAIT_PAUSE_S = 0.05  # between two attempts to find a handler
 _SHUTTING_DOWN = "the client is shutting down, and registers no handlers"
 _PLAIN = {str, bytes, int, float, bool, dict, list, type(None)}  # isawaitable() is slow for these
-_NOT_SERVED = {Code.NO_HANDLER, Code.UNHANDLED, Code.OFFLINE, Code.CLUSTER_ROUTING}
 _MICROSECONDS_MAX = 2 ** 32 - 1
 _SHARE_WHOLE = 10000  # the wire has hundredths of a percent
 _REQUEST, _RESPONSE = int(Kind.REQUEST), int(Kind.RESPONSE)  # looking up an enum's member is slow
@@ -243,7 +242,8 @@ class Requests:
         whether the request may have been executed. Cancelling the call cancels the request.
         to: send it to this session instead of the path's handlers
         timeout: in seconds, at most 300; 0 means the client's timeout
-        idempotent, or is_idempotent: it may be executed twice, so it is retried if a node is lost
+        idempotent, or is_idempotent: it may be executed twice, so it is retried within its timeout
+            if the handler's node or this client's is lost
         wait: seconds to wait for a handler to register or reconnect, before `timeout` starts
         affinity: a key of at most 256 bytes. Requests with the same key and path reach the same
             handler while the path's handlers stay the same. Not with `to`
@@ -287,12 +287,14 @@ class Requests:
         kind, body = value_encode(value)
         outer, limits = _parent_of(parent), stream_fields(window, seconds(total_timeout))
         headers = headers_decode(request_headers_encode(headers))  # as they are now
-        encode = partial(_request_fields, path, kind, is_idempotent=idempotent or is_idempotent,
-                         to=to, affinity=affinity, **limits)
+        idempotent = idempotent or is_idempotent
+        encode = partial(_request_fields, path, kind, is_idempotent=idempotent, to=to,
+                         affinity=affinity, **limits)
 
         async def send(reader: Reader, headers: Headers) -> None:
             attempt = partial(reader.attempt, partial(encode, headers=headers), body, gap, outer)
-            reader.finish(await self._send_until_served(attempt, patience, outer))
+            reader.finish(await send_until_served(self._session, attempt, gap, patience, outer,
+                                                  idempotent))
 
         def run(reader: Reader) -> Awaitable[None]:
             if self._around_request is None:
@@ -328,28 +330,20 @@ class Requests:
             encode = partial(_request_fields, path, kind, is_idempotent=is_idempotent, to=to,
                              affinity=affinity, headers=headers)
             attempt = partial(self._attempt, encode, body, timeout, parent)
-            return self._send_until_served(attempt, seconds(wait), parent)
+            return send_until_served(self._session, attempt, timeout, seconds(wait), parent,
+                                     is_idempotent)
         if affinity is None and not headers:
             fields = (wire.path_field(normal_path(path).encode()) +
                       _fields_after_path(kind, timeout, is_idempotent, to))
         else:
             fields = _request_fields(path, kind, timeout, is_idempotent, to, affinity, headers)
+        if is_idempotent:
+            return call_idempotent(self._session, fields, body, timeout)
         return self._session.call(_REQUEST, fields, body, timeout)
 
-    async def _send_until_served(self, attempt: Callable[[], Awaitable[Message]], wait: float,
-                                 parent: Parent | None) -> Message:
-        session = self._session
-        until = session.loop.time() + wait
-        while True:
-            answer = await attempt()
-            is_late = parent is not None and parent.is_open and parent.left() <= WAIT_PAUSE_S
-            if (answer.kind != Kind.RESPONSE or is_late or session.loop.time() >= until or
-                    wire.decode_known("response", answer.fields)["outcome"] not in _NOT_SERVED):
-                return answer
-            await asyncio.sleep(WAIT_PAUSE_S)
-
     def _attempt(self, encode: Callable[..., bytes], body: bytes, timeout: float,
-                 parent: Parent | None) -> Awaitable[Message]:
+                 parent: Parent | None, spent: float) -> Awaitable[Message]:
+        timeout -= spent
         if parent is not None and parent.is_open:
             return self._send_child(encode, body, timeout, parent)
         return self._session.call(Kind.REQUEST, encode(timeout), body, timeout)

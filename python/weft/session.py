@@ -26,7 +26,7 @@ from .acks import Acks
 from .attempts import Attempts, Declined
 from .backlog import Backlog
 from .callbacks import LOG, notify
-from .channel import Channel, Receiver
+from .channel import NODE_LOST, Channel, Receiver
 from .credentials import Credentials, NoCredentials
 from .credit import INBOX_WINDOW, Window
 from .dialer import Dialer
@@ -550,7 +550,7 @@ class Session:
             elif message[0] != Kind.UNSUBSCRIBE:
                 channel.outbox.put(message)
         alive = {standing.number for standing in self.standings.all} | set(map(number_of, waiting))
-        channel.end_calls(Code.SESSION_CLOSED, "its node was lost before it answered", alive)
+        channel.end_calls(Code.SESSION_CLOSED, NODE_LOST, alive)
 
     def _refused(self, channel: Channel, message: Message) -> None:
         fields = wire.decode("client_refused", message.fields)
@@ -687,7 +687,7 @@ class Session:
             former.acks.is_muted = True
             for leave in self.left:
                 leave(former)
-            former.end_calls(Code.SESSION_CLOSED, "its node was lost before it answered")
+            former.end_calls(Code.SESSION_CLOSED, NODE_LOST)
             self._move_if_due()
 
     # ---- the end of a connection or session ----

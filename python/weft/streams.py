@@ -206,15 +206,19 @@ class Reader:
         self._wake()
 
     async def attempt(self, encode: Callable[..., bytes], body: bytes, timeout: float,
-                      parent: Parent | None) -> Message:
+                      parent: Parent | None, spent: float) -> Message:
         """Sends the request and returns its final answer. Raises Error instead if that is a failure
-        after a piece, so that nothing retries it."""
+        after a piece, so that nothing retries it.
+        spent: seconds that earlier attempts have taken. The node gets the whole timeout, because
+            that also limits each gap"""
         session, correlation = self._session, 0
         self._channel = channel = session.here
         if parent is not None and not parent.is_open:
             parent = None
+        first = timeout - spent
         if parent is not None:
             timeout, correlation = parent.inherit(channel, timeout)
+            first = min(first, timeout)
         fields = encode(timeout, parent=correlation)
         session.check(len(fields) + len(body))
         self._number, self._skips, self._gap = session.number(), channel.skips, timeout
@@ -222,8 +226,8 @@ class Reader:
         self._answer = answered
         channel.streams[self._number] = self._receive
         channel.say(Kind.REQUEST, fields, body, self._number, wire.WANTS_ANSWER)
-        self._piece_due = session.loop.time() + timeout + GRACE_S
-        self._end_due = session.loop.time() + self._total + GRACE_S
+        self._piece_due = session.loop.time() + first + GRACE_S
+        self._end_due = session.loop.time() + self._total - spent + GRACE_S
         self._watch()
         try:
             with session.window.awaiting(self._is_waiting), \

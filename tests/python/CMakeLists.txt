@@ -13,7 +13,7 @@ if(WEFT_PROFILE STREQUAL "release")
   foreach(name units calls conflation control deltas emit grants logins messages retries rooms
       lifecycle websocket acknowledgement workers nested sending_ahead contexts streams hooks packs
       selector_index costs
-      outcomes)
+      outcomes resends)
     weft_test(python_${name} LABEL unit NEEDS python3 COMMAND
       "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py")
   endforeach()

@@ -1,7 +1,7 @@
 """_checker.py - what a program is owed by every library, wherever its connection is interrupted.
 
 The checks use what the program and its peer have seen, and what the proxy has forwarded. They do
-not know the library or the planned fault, because a busy machine can turn a drain into a stall."""
+not know the planned fault, because a busy machine can turn a drain into a stall."""
 
 from __future__ import annotations
 
@@ -47,7 +47,8 @@ class Call:
 class History:
     """What has happened at one point."""
 
-    def __init__(self) -> None:
+    def __init__(self, library: str) -> None:
+        self.resends = library != "c"  # idempotent requests that a failover has cut
         self.calls: list[Call] = []
         # By path: the numbers of the calls that were executed there, and what the client received.
         self.effects: dict[str, list[int]] = defaultdict(list)
@@ -74,6 +75,8 @@ def may_fail(call: Call, history: History, proxy: Proxy) -> bool:
         return True
     if any(close.begun < call.ended for close in history.select("close")):
         return True
+    if history.resends and "idempotent" in call.step and call.error == "SESSION_CLOSED":
+        return bool(call.outcomes[0].get("pieces"))
     is_retried = history.has_option("retry") and (do == "append" or history.has_option("expiry_s"))
     return do in WITH_EFFECT and not is_retried and not proxy.is_lossless()
 

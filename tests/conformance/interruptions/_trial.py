@@ -48,7 +48,7 @@ class Trial:
         self.point, self.name, self.batch, self.send = point, name, batch, send
         self.peer, self.nodes = batch.peer, batch.nodes[point.client.split("-")[1]]
         self.proxy = Proxy(point.client.endswith("zmq"), self.nodes[0], self._admit, self._trace)
-        self.history = History()
+        self.history = History(point.library)
         self.steps, self.faults = list(SCENARIOS[point.scenario]), list(point.faults)
         self.frames = 0  # since the last fault
         self.violations: list[str] = []

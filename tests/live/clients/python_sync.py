@@ -71,6 +71,22 @@ def threads_share_a_session_and_handlers_run_in_parallel(mesh):
         fails(Code.NO_HANDLER, worker.request, "who")
 
 
+def an_idempotent_request_survives_the_loss_of_its_node(mesh):
+    a = mesh.start("a")
+    b = mesh.start("b", seeds=[a])
+    mesh.wait_agreed(a, b)
+    runs, is_lost = [], threading.Event()
+    with connect(b) as worker, connect(a) as caller, ThreadPoolExecutor(2) as pool:
+        worker.handle("job", lambda request: (runs.append(request.value), is_lost.wait(LIMIT_S))[1])
+        twice = pool.submit(caller.request, "job", "twice", idempotent=True, wait=LIMIT_S)
+        once = pool.submit(fails, Code.SESSION_CLOSED, caller.request, "job", "once", wait=LIMIT_S)
+        wait_until(lambda: len(runs) == 2, "both requests run")
+        a.kill()
+        is_lost.set()
+        check(twice.result() and once.result().may_have_run, "only the idempotent one succeeds")
+        check(sorted(runs) == ["once", "twice", "twice"], f"only that is resent: {runs}")
+
+
 def callbacks_can_call_their_client(mesh):
     user, seen = contextvars.ContextVar("user"), queue.Queue()
 
@@ -290,6 +306,7 @@ print(str(client.session) == own)""")
 if __name__ == "__main__":
     run_tests([it_has_the_methods_of_the_asynchronous_client,
                threads_share_a_session_and_handlers_run_in_parallel,
+               an_idempotent_request_survives_the_loss_of_its_node,
                callbacks_can_call_their_client, streams_and_subscriptions_are_iterators,
                a_cancelled_handler_keeps_its_slot, a_caller_recovers_and_a_worker_fails,
                a_worker_finishes_its_requests_at_a_signal,
