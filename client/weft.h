@@ -499,7 +499,8 @@ WEFT_EXPORT void weft_close(struct weft_client *client);
 /* Like weft_close, but blocks for up to timeout_ms (negative: indefinitely) until the node confirms
  * all queued messages. If the connection is lost, it first waits for the reconnect. Returns
  * WEFT_OK, WEFT_TIMEOUT (some may be undelivered), or WEFT_SESSION_CLOSED if the session had
- * already ended. Afterwards the client is closed and can only be destroyed. */
+ * already ended. WEFT_TIMEOUT also follows an earlier failover that dropped unconfirmed emitted
+ * messages of level 0. Afterwards the client is closed and can only be destroyed. */
 WEFT_EXPORT enum weft_error weft_close_wait(struct weft_client *client, int timeout_ms);
 
 /* Stops a worker gracefully. Withdraws all handlers, serves what arrives until the node has

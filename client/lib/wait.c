@@ -817,6 +817,8 @@ enum weft_error weft_close_wait(struct weft_client *client, int timeout_ms)
     }
     if (error != WEFT_OK)
         return error;
+    if (client->closing.has_lost_emits)
+        return WEFT_TIMEOUT;
     return client->closing.is_delivered || !has_data ? WEFT_OK : WEFT_TIMEOUT;
 }
 

@@ -112,8 +112,9 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
 
     async def close(self) -> bool:
         """Closes the session, even a durable one. Calls in flight fail with CANCELLED. Returns
-        False if the last messages may be lost: no node has confirmed the close, which is also
-        logged, or the session had ended for another reason."""
+        False if messages may be lost: no node has confirmed the close, or an earlier failover has
+        dropped unconfirmed emits of level 0, both of which are also logged, or the session had
+        ended for another reason."""
         return await self._close(False)
 
     async def shutdown(self, timeout: Duration = 10.0) -> bool:

@@ -130,6 +130,11 @@ class Outbox:
         """Returns whether a response or decision was sent, but not acknowledged."""
         return any(message[0] in _ANSWERS for message in self._sent)
 
+    def has_unconfirmed_emits(self, counts_waiting: bool) -> bool:
+        """Returns whether an EMIT that gets no answer is unacknowledged, or else still waits."""
+        messages = (*self._sent, *self._waiting) if counts_waiting else self._sent
+        return any(message[0] == Kind.EMIT and not number_of(message) for message in messages)
+
     def _sift(self) -> None:
         """Drops the ended calls that wait, and what was said about them."""
         if not self._ended:

@@ -134,7 +134,8 @@ class Session:
         self._over: asyncio.Future[bool] = self.loop.create_future()  # True: try the node last
         self._is_begun = False
         self._is_end_confirmed = False  # a node has reported that the session is closed
-        self.is_delivered = False  # it has answered GOODBYE, so it has all that was sent
+        self.is_delivered = False  # it has answered GOODBYE, and no failover has lost an emit
+        self._has_lost_emits = False  # a failover has dropped unconfirmed messages of level 0
         self._runner: asyncio.Task[Any] | None = None  # the task of run()
         self.is_abandoned = False  # another process has it since a fork
         self._timers: weakref.WeakSet[asyncio.TimerHandle] = weakref.WeakSet()
@@ -525,6 +526,7 @@ class Session:
 
     def _begin(self, channel: Channel, keeps_sent: bool, is_resumed: bool) -> None:
         """Begins at a node that has nothing of what was under way."""
+        self._note_loss(channel)
         channel.credit.begin(0)
         if not self.is_resumed_by_name:
             channel.acks.is_muted = True
@@ -551,6 +553,15 @@ class Session:
                 channel.outbox.put(message)
         alive = {standing.number for standing in self.standings.all} | set(map(number_of, waiting))
         channel.end_calls(Code.SESSION_CLOSED, NODE_LOST, alive)
+
+    def _note_loss(self, channel: Channel) -> None:
+        """Records it if a node is left with messages of level 0 that it has not confirmed. They are
+        not repeated, and have no call that could fail."""
+        if not self._has_lost_emits and channel.outbox.has_unconfirmed_emits(
+                counts_waiting=channel is not self.here):
+            self._has_lost_emits = True
+            LOG.warning("emitted messages of level 0 may be lost: the connection ended before the "
+                        "node confirmed them")
 
     def _refused(self, channel: Channel, message: Message) -> None:
         fields = wire.decode("client_refused", message.fields)
@@ -678,12 +689,14 @@ class Session:
         self._cancel_quorum_timer()
         self._attempts.drop()
 
-    def _end_former(self) -> None:
+    def _end_former(self, is_closing: bool = False) -> None:
         """The node that drained has no part in the session any more."""
         former, self.former = self.former, None
         if former is not None:
             self._former_silence.stop()
             former.hang_up()
+            if not is_closing:
+                self._note_loss(former)
             former.acks.is_muted = True
             for leave in self.left:
                 leave(former)
@@ -697,6 +710,8 @@ class Session:
         reason, text = fields["reason"], fields.get("text", "")
         if channel is not self.here:
             channel.is_drained = fields.get("is_drained", False)
+            is_orderly = reason in (Reason.MOVED, Reason.CLOSED_BY_CLIENT)  # these have no count
+            channel.outbox.acknowledge(2 ** 64 if is_orderly else fields.get("received_seq", 0))
             self._break(channel, text)
         elif reason == Reason.NODE_STOPPING:
             if "received_seq" in fields or channel.acknowledges:  # the rest goes to the next node
@@ -712,7 +727,7 @@ class Session:
             self._break(channel, text or str(Reason(reason)))
         elif not self._over.done():
             self._token, self._is_end_confirmed = b"", True
-            self.is_delivered = reason == Reason.CLOSED_BY_CLIENT
+            self.is_delivered = reason == Reason.CLOSED_BY_CLIENT and not self._has_lost_emits
             self._over.set_exception(Closed(reason, text))
 
     def _break(self, channel: Channel, why: str, is_last: bool = False) -> None:
@@ -804,7 +819,7 @@ class Session:
         if self._renewal is not None:
             self._renewal.cancel()
         self._credentials.stop()
-        self._end_former()
+        self._end_former(is_closing=True)
         if self.closed.done():
             return
         self.closed.set_result(why)

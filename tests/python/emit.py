@@ -663,6 +663,58 @@ class Closing(EmitTest):
         self.nodes[0].say(Kind.GOODBYE, "client_goodbye", reason=Reason.QUEUE_LIMIT_REACHED)
         self.assertIs(await self.client.close(), False)
 
+    async def emit_at(self, node):
+        await self.client.emit("a", 1)
+        await until(lambda: node.count(Kind.EMIT))
+
+    async def test_a_close_reports_unconfirmed_emits_that_failovers_dropped(self):
+        logging.disable(logging.NOTSET)
+        with self.assertLogs("weft", "WARNING") as logged:
+            await self.emit_at(self.nodes[0])
+            await self.emit_at(await self.fail_over())
+            self.nodes[1].is_down, self.nodes[2].is_down = True, False
+            await self.cut(self.nodes[1])
+            self.assertIs(await self.client.close(), False)
+        self.assertEqual(["may be lost" in line for line in logged.output], [True])
+
+    async def test_a_close_ignores_confirmed_and_resent_emits_and_failed_calls(self):
+        a = self.nodes[0]
+        await self.emit_at(a)
+        a.say(Kind.GRANT, "client_grant", received_seq=1, messages_limit=1, bytes_limit=1)
+        call = asyncio.ensure_future(self.client.emit("a", 2, delivery=1))
+        await until(lambda: a.count(Kind.EMIT) == 2)
+        a.links[-1].send = lambda _: False
+        await self.client.emit("a", 3)
+        b = await self.fail_over()
+        await self.fails(lambda: call, Code.SESSION_CLOSED)
+        self.assertIs(await self.client.close(), True)
+        self.assertEqual(b.count(Kind.EMIT), 1)
+
+    async def test_a_close_succeeds_after_a_resumption_and_a_stop_of_the_node(self):
+        a = self.nodes[0]
+        await self.emit_at(a)
+        await self.cut(a)
+        await self.client.emit("a", 2)
+        await until(lambda: a.count(Kind.EMIT) == 2)
+        a.say(Kind.GOODBYE, "client_goodbye", reason=Reason.NODE_STOPPING, received_seq=2)
+        await until(lambda: len(self.opened) == 3)
+        self.assertIs(await self.client.close(), True)
+
+    async def check_move(self, end, expected):
+        await self.emit_at(self.nodes[0])
+        await self.drain()
+        end()
+        self.assertIs(await self.client.close(), expected)
+
+    async def test_a_close_succeeds_after_a_move(self):
+        await self.check_move(self.end_former, True)
+
+    async def test_a_close_succeeds_during_a_move(self):
+        await self.check_move(lambda: None, True)
+
+    async def test_a_close_reports_a_node_that_was_lost_during_a_move(self):
+        await self.check_move(lambda: self.nodes[0].links[0].cut(), False)
+
     async def test_goodbye_does_not_overtake_what_a_full_link_has_refused(self):
         a = self.nodes[0]
         a.links[-1].send = lambda _: False

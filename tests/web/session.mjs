@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { Addresses } from '../../web/client/addresses.js';
-import { ERRORS } from '../../web/client/wire.js';
+import { ERRORS, REASONS } from '../../web/client/wire.js';
 import { answer, FakeMesh, SESSION, sleep, text, turn, until } from './_fake_node.mjs';
 
 test('what is said in one turn leaves in one frame', async () => {
@@ -513,3 +513,59 @@ for (const [what, fail] of Object.entries(CLOSES))
             assert.deepEqual(warn.mock.calls.map(call => call.arguments[0].split(': ')[1]),
                 what === 'answers' ? [] : ['no node has confirmed the close']);
         });
+
+const STOPPING = Number(Object.keys(REASONS).find(key => REASONS[key] === 'node_stopping'));
+const MOVED = Number(Object.keys(REASONS).find(key => REASONS[key] === 'moved'));
+
+/** Ends the connection, and waits for the next one: to another node, unless `isSame`. */
+async function reconnect(mesh, client, end = () => mesh.cut(), isSame = false) {
+    const count = mesh.sockets.length;
+    if (!isSame) mesh.welcome = { ...mesh.welcome, epoch: count, node: `n${count}` };
+    end();
+    await until(() => mesh.sockets.length > count && client.state === 'open'
+        && client.node === mesh.welcome.node, 'the next connection');
+}
+
+/** Moves the session, and ends the former connection with this GOODBYE or without one. */
+async function move(mesh, client, fields) {
+    const former = mesh.socket;
+    await reconnect(mesh, client, () => mesh.say({ kind: 'MOVE' }));
+    if (fields) mesh.sayTo(former, { kind: 'GOODBYE', fields });
+    else former.onclose({ reason: '' });
+}
+
+// What follows an emit of level 0, and the result of close().
+const AFTER_EMIT = {
+    'two failovers': [false, async (mesh, client) => {
+        await reconnect(mesh, client);
+        await Promise.all([client.emit('a', 2), turn()]);
+        await reconnect(mesh, client);
+    }],
+    'a failover that drops only calls, and resends what waited': [true, async (mesh, client) => {
+        mesh.say({ kind: 'GRANT', fields: { received_seq: 1, messages_limit: 1, bytes_limit: 1 } });
+        const failed = assert.rejects(client.emit('a', 2, { delivery: 1 }));
+        await mesh.heard('EMIT');
+        await reconnect(mesh, client, () => {
+            mesh.cut();
+            client.emit('a', 3);
+        });
+        await failed;
+    }],
+    'a resumption': [true, (mesh, client) => reconnect(mesh, client, undefined, true)],
+    'a stop of the node': [true, (mesh, client) => reconnect(mesh, client,
+        () => mesh.say({ kind: 'GOODBYE', fields: { reason: STOPPING, received_seq: 1 } }))],
+    'a move': [true, (mesh, client) => move(mesh, client, { reason: MOVED })],
+    'a stop during a move':
+        [true, (mesh, client) => move(mesh, client, { reason: STOPPING, received_seq: 1 })],
+    'a crash during a move': [false, (mesh, client) => move(mesh, client)],
+};
+for (const [what, [expected, run]] of Object.entries(AFTER_EMIT))
+    test(`a close after an emit and ${what} is ${expected}`, async context => {
+        const mesh = new FakeMesh(), warn = context.mock.method(console, 'warn', () => {});
+        const client = await mesh.connect({}, ['ws://127.0.0.1:1/weft', 'ws://127.0.0.1:2/weft']);
+        await Promise.all([client.emit('a', 1), mesh.heard('EMIT')]);
+        await run(mesh, client);
+        assert.equal(await client.close(), expected);
+        assert.deepEqual(warn.mock.calls.map(call => call.arguments[0].includes('may be lost')),
+            expected ? [] : [true]);
+    });

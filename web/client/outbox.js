@@ -116,6 +116,11 @@ export class Outbox {
         for (const held of this.#held) held.wasWritten = false;
     }
 
+    /** Returns whether a message that gets no answer was written, but not acknowledged. */
+    hasUnconfirmed() {
+        return this.#held.some(held => held.isPortable && held.wasWritten);
+    }
+
     /** Begins to count anew, with these calls and the portable messages, in their order.
      *  @param {Held[]} calls */
     restart(calls) {

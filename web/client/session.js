@@ -40,6 +40,8 @@ const QUORUM_SEARCH_SEQ = 0xffffffffffffffffn;
 // Another node, or this one later, may accept the client.
 const TRANSIENT = new Set(['NOT_READY', 'LIMIT_REACHED', 'OVERLOADED', 'CLUSTER_ROUTING',
     'CLUSTER_REPARTITION', 'INTERNAL', 'LEAVING', 'MOVED']);
+// With these reasons, the former node ends a move in order.
+const ORDERLY = new Set(['moved', 'closed_by_client']);
 // Pauses before a denied reconnect is retried. After a sleep, login libraries return the expired
 // token until they have refreshed it. Retries are few, so that a revoked user is logged out soon
 // and does not use up auth.failures_per_address.
@@ -102,6 +104,7 @@ export class Session {
     /** After close(), until a node has confirmed it. @type {Promise<void> | undefined} */ #leaving;
     /** The result of close(). @type {Promise<boolean> | undefined} */ #closing;
     /** With which a node has closed the session. @type {string | undefined} */ #endReason;
+    #hasLostEmits = false; // a failover has dropped unconfirmed messages of level 0
     #isDraining = false; // the current node has sent MOVE
     #addresses;
     #denials = 0; // since the session was last open
@@ -217,7 +220,8 @@ export class Session {
         if (!hasSession) return !this.id;
         // A closing WebSocket drops the node's GOODBYE, but its closing handshake follows ours.
         if (this.#leaving ? this.#endReason : wasOpen && isClean)
-            return isFormerClean && (this.#endReason ?? error.reason) === error.reason;
+            return isFormerClean && !this.#hasLostEmits
+                && (this.#endReason ?? error.reason) === error.reason;
         console.warn('weft: no node has confirmed the close: '
             + (wasOpen && !this.#leaving ? `${this.node} has not answered GOODBYE` : this.failure));
         return false;
@@ -475,7 +479,7 @@ export class Session {
         if (kind === 'GRANT') return connection.outbox.acknowledge(fields.received_seq ?? 0);
         if (kind === 'REFUSED' || kind === 'GOODBYE') {
             if (!this.#catchUp()) return;
-            if (!isHere) return this.#part(!!fields.is_drained);
+            if (!isHere) return this.#part(kind === 'GOODBYE' ? fields : undefined);
             return kind === 'REFUSED' ? this.#refused(fields) : this.#goodbye(fields);
         }
         connection.credit.note(message.bytes);
@@ -520,6 +524,7 @@ export class Session {
             here.outbox.acknowledge(fields.received_seq ?? 0);
             here.outbox.rewind();
         } else {
+            this.#noteLoss(here);
             here.credit.restart();
             here.outbox.restart(this.#owner.leave(here, true));
         }
@@ -529,6 +534,15 @@ export class Session {
         const isResumedByName = !!fields.is_resumed;
         this.#begin(
             { isResumed, isSameNode, isRecovered, isMoved: false, isResumedByName, hasGap });
+    }
+
+    /** Records it if a node is left with messages of level 0 that it has not confirmed. They are
+     *  not repeated, and have no call that could fail. @param {Connection} connection */
+    #noteLoss({ outbox }) {
+        if (this.#hasLostEmits || !outbox.hasUnconfirmed()) return;
+        this.#hasLostEmits = true;
+        console.warn('weft: emitted messages of level 0 may be lost: the connection ended before '
+            + 'the node confirmed them');
     }
 
     /** Notes what WELCOME says. @param {Fields} fields */
@@ -700,12 +714,15 @@ export class Session {
         this.#begin({ isResumed: true, isSameNode: false, isRecovered: true, isMoved: true });
     }
 
-    /** The former connection is over. @param {boolean} [isDrained] as in its GOODBYE */
-    #part(isDrained = false) {
+    /** The former connection is over. @param {Fields} [goodbye] its node's */
+    #part({ reason, received_seq: received = 0, is_drained: isDrained = false } = {}) {
         const former = this.#former;
         if (!former) return;
         this.#former = null;
         former.link?.close();
+        former.outbox.acknowledge(received);
+        if (!ORDERLY.has(/** @type {Record<number, string>} */ (REASONS)[reason]))
+            this.#noteLoss(former);
         for (const held of this.#owner.parted(former, isDrained)) this.here.outbox.addHeld(held);
         this.#flush();
         if (this.#isDraining && this.#state === 'open') this.#move();

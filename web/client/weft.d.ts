@@ -239,8 +239,9 @@ export interface Client extends AsyncDisposable {
     login(principal: string, credentials: string | Uint8Array,
         options?: CallOptions): Promise<void>;
     /** Closes the session, even a durable one. Resolves with true when the node has received all
-     *  pending messages. False means that the last ones may be lost: no node has confirmed the
-     *  close, which is also logged, or the session had ended for another reason. */
+     *  pending messages. False means that some may be lost: no node has confirmed the close, or an
+     *  earlier failover has dropped unconfirmed emits of level 0, both of which are also logged, or
+     *  the session had ended for another reason. */
     close(): Promise<boolean>;
     /** Unregisters all handlers, finishes what it holds, and ends as `detach` does, at the latest
      *  after `timeout` (default: 10 s). It holds requests, logins, and the messages of levels 1 and

@@ -169,3 +169,11 @@ void emit_on_refusal(struct weft_client *client, const struct client_error *repl
                    text.bytes == 0 ? "" : text.data);
     hints_report(client, message);
 }
+
+void emit_note_loss(struct weft_client *client)
+{
+    if (!client->closing.has_lost_emits)
+        hints_report(client, "emitted messages of level 0 may be lost: the connection ended before "
+                             "the node confirmed them");
+    client->closing.has_lost_emits = true;
+}

@@ -29,4 +29,8 @@ void emit_on_result(struct weft_client *client, const struct message *message);
 /* Reports the refusal of a message without a callback. */
 void emit_on_refusal(struct weft_client *client, const struct client_error *reply);
 
+/* Records that messages of level 0 are dropped although no node has confirmed them. The first call
+ * reports a hint. */
+void emit_note_loss(struct weft_client *client);
+
 #endif

@@ -142,6 +142,28 @@ bool send_buffer_has_responses(const struct send_buffer *buffer, bool counts_una
            (counts_unacked && sum_responses(buffer->unacked_first) > 0);
 }
 
+static bool has_unanswered_emits(const struct send_block *block)
+{
+    for (; block != nullptr; block = block->next) {
+        struct reader reader;
+        struct message message;
+        enum error error;
+        reader_init(&reader, span_of(block->bytes, block->used));
+        (void)reader_span(&reader, ENVELOPE_CLIENT_BYTES);
+        while (message_next(&reader, &message, &error)) {
+            if (message.kind == KIND_EMIT && message.correlation == SEND_BUFFER_UNANSWERED)
+                return true;
+        }
+    }
+    return false;
+}
+
+bool send_buffer_has_unanswered_emits(const struct send_buffer *buffer, bool counts_unsent)
+{
+    return has_unanswered_emits(buffer->unacked_first) ||
+           (counts_unsent && has_unanswered_emits(buffer->first));
+}
+
 bool send_buffer_has_space(const struct send_buffer *buffer, size_t bytes)
 {
     size_t unacked =

@@ -53,6 +53,9 @@ void send_buffer_rewind(struct send_buffer *buffer, uint64_t received);
 /* Returns whether responses are unsent or, with counts_unacked, unacknowledged. */
 bool send_buffer_has_responses(const struct send_buffer *buffer, bool counts_unacked);
 
+/* Returns whether an EMIT without a reply is unacknowledged or, with counts_unsent, unsent. */
+bool send_buffer_has_unanswered_emits(const struct send_buffer *buffer, bool counts_unsent);
+
 /* Returns whether a message of about this size is within the limit. Unacknowledged messages count,
  * except for the amount that the node may receive before it acknowledges. Responses do not count,
  * so that a handler with many of them queued can still make calls. Credit limits them instead,

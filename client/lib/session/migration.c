@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/lib/api/emit.h"
 #include "client/lib/api/subscriptions.h"
 #include "client/lib/client.h"
 #include "client/lib/core/reactor.h"
@@ -537,8 +538,13 @@ void migration_on_former_message(struct weft_client *client, const struct messag
     struct client_grant grant;
     struct client_goodbye goodbye;
     if (message->kind == KIND_GOODBYE &&
-        schema_decode(&client_goodbye_schema, message->fields, &goodbye) == ERROR_OK)
+        schema_decode(&client_goodbye_schema, message->fields, &goodbye) == ERROR_OK) {
         migration->is_drained = goodbye.is_drained;
+        /* A move that ends in order has no count, and is not a loss. */
+        bool has_moved = goodbye.reason == CLOSE_REASON_MOVED;
+        send_buffer_acknowledge(&migration->former.buffer,
+                                has_moved ? UINT64_MAX : goodbye.received_seq);
+    }
     if (message->kind == KIND_PING)
         (void)send_buffer_put(&migration->former.buffer, NULL, NULL, KIND_PONG,
                               message->correlation, (struct span){0});
@@ -555,6 +561,8 @@ void migration_end_former(struct weft_client *client)
     if (migration_is_aborted(client))
         return;
     bool must_move_again = client->migration->must_move_again;
+    if (send_buffer_has_unanswered_emits(&client->migration->former.buffer, true))
+        emit_note_loss(client);
     if (!client->migration->is_drained)
         emit_subscriptions_note_gap(&client->emit_subscriptions, false);
     send_buffer_append(&client->connection.buffer, &client->migration->held);

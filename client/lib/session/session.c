@@ -351,6 +351,8 @@ static void copy_text(char *to, size_t capacity, struct span text)
 static void begin_session(struct weft_client *client, const struct client_welcome *welcome,
                           bool is_own)
 {
+    if (send_buffer_has_unanswered_emits(&client->connection.buffer, false))
+        emit_note_loss(client);
     /* Repeating an old UNSUBSCRIBE would interrupt a durable subscription that was made again. */
     if (client->named.name != NULL)
         send_buffer_retain_unacked(&client->connection.buffer, false);

@@ -45,6 +45,7 @@ struct session_close {
     uint32_t idle_ms;    /* time without progress while this process ran */
     bool ignores_idle;   /* wait until the deadline even without progress */
     bool is_delivered;   /* the node has all that was queued */
+    bool has_lost_emits; /* a failover has dropped unconfirmed messages of level 0 */
     struct traffic seen; /* at the last poll */
 };
 

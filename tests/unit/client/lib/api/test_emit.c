@@ -85,8 +85,14 @@ Test(emit, a_refusal_without_a_callback_is_a_hint)
     scene_expect(scene.log, "an emitted message was refused: ACCESS_DENIED: not here;");
 }
 
+static void on_hint(const char *sentence, void *)
+{
+    scene_log("%s;", strstr(sentence, "may be lost") != nullptr ? "lost" : sentence);
+}
+
 Test(emit, only_unsent_messages_go_to_the_next_node)
 {
+    weft_watch_hints(scene.client, on_hint, nullptr);
     scene.first.emit.is_slow = true;
     emit("a", "1", WEFT_AT_MOST_ONCE);
     emit("a", "2", WEFT_AT_LEAST_ONCE);
@@ -98,7 +104,55 @@ Test(emit, only_unsent_messages_go_to_the_next_node)
     emit("a", "4", WEFT_AT_LEAST_ONCE);
     scene.second.refuse_with = 0;
     scene_expect(scene.second.emit.log, "EMIT a 3 unanswered;EMIT a 4 delivery=1;");
-    scene_expect(scene.log, "2 SESSION_CLOSED;4 OK;");
+    scene_expect(scene.log, "lost;2 SESSION_CLOSED;4 OK;");
+}
+
+static void emit_at_first_node(enum weft_delivery delivery)
+{
+    weft_watch_hints(scene.client, on_hint, nullptr);
+    scene.first.emit.is_slow = true;
+    emit("a", "1", delivery);
+    scene_until(scene.first.emit.emits_count == 1);
+}
+
+static void expect_close(enum weft_error expected, const char *log)
+{
+    scene_expect(scene.log, log);
+    node_run(&scene.second);
+    enum weft_error error = weft_close_wait(scene.client, -1);
+    node_join(&scene.second);
+    cr_assert_eq(error, expected);
+}
+
+Test(emit, a_close_reports_unconfirmed_messages_that_a_failover_dropped)
+{
+    emit_at_first_node(WEFT_AT_MOST_ONCE);
+    scene_fail_over();
+    expect_close(WEFT_TIMEOUT, "lost;");
+}
+
+Test(emit, a_close_ignores_a_call_that_has_reported_its_loss)
+{
+    emit_at_first_node(WEFT_AT_LEAST_ONCE);
+    scene_fail_over();
+    expect_close(WEFT_OK, "1 SESSION_CLOSED;");
+}
+
+Test(emit, a_close_succeeds_after_a_move)
+{
+    emit_at_first_node(WEFT_AT_MOST_ONCE);
+    scene_move();
+    scene_end_move();
+    expect_close(WEFT_OK, "");
+}
+
+Test(emit, a_close_reports_a_node_that_was_lost_during_a_move)
+{
+    emit_at_first_node(WEFT_AT_MOST_ONCE);
+    scene_move();
+    node_stop(&scene.first);
+    scene_until(scene.client->migration == nullptr);
+    expect_close(WEFT_TIMEOUT, "lost;");
 }
 
 Test(emit, level_two_keeps_its_key_across_attempts_and_releases_it)
