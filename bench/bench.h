@@ -142,6 +142,7 @@ struct bench_settings {
     bool is_persistent;    /* sessions are named and durable */
     bool uses_tls;         /* mqtt, nats and fleet */
     bool echoes;           /* nats: subscribers reply, and the reply is the receipt */
+    bool spreads;          /* with `echoes`: each request goes to a random subscriber */
     /* of fleet: */
     uint32_t connected;   /* devices at a time */
     uint64_t interval_ns; /* of a connected device's telemetry */

@@ -5,7 +5,14 @@
 
 #include <stdint.h>
 
-enum draw_kind { DRAW_ARRIVAL, DRAW_SERVICE, DRAW_FAILURE, DRAW_KEY, DRAW_SUBPATH };
+enum draw_kind {
+    DRAW_ARRIVAL,
+    DRAW_SERVICE,
+    DRAW_FAILURE,
+    DRAW_KEY,
+    DRAW_SUBPATH,
+    DRAW_SUBSCRIBER
+};
 
 /* Returns a uniformly distributed number in [0, 1). */
 double draw_uniform(uint64_t seed, enum draw_kind kind, uint64_t number);

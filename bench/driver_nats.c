@@ -2,7 +2,9 @@
 
 #include <stdio.h>
 
+#include "bench/draw.h"
 #include "bench/nats_protocol.h"
+#include "bench/payload.h"
 
 enum { LINE_BYTES_MAX = 256 };
 
@@ -23,15 +25,40 @@ static void open_endpoint(struct endpoint *endpoint)
     sockets_write(&endpoint->socket, "PING\r\n", 6); /* its PONG confirms the lines above */
 }
 
+/* Returns the endpoint whose subject a request or a reply of --random-subjects goes to. If the draw
+ * finds no subscriber on another server, the publisher's own partner is one. */
+static const struct endpoint *choose_peer(const struct endpoint *endpoint, const void *data,
+                                          size_t bytes)
+{
+    enum { DRAWS = 8 };
+    const struct load *load = endpoint->load;
+    struct payload payload;
+    if (!endpoint->is_publisher)
+        return payload_read(data, bytes, &payload) && payload.sender < load->publishers
+                   ? &load->endpoints[payload.sender]
+                   : endpoint;
+    for (uint64_t i = 0; i < DRAWS; i++) {
+        double draw = draw_uniform(load->settings->seed, DRAW_SUBSCRIBER, load->sent * DRAWS + i);
+        const struct endpoint *subscriber =
+            &load->endpoints[load->publishers + (uint32_t)(draw * load->subscribers)];
+        if (load->settings->route != ROUTE_REMOTE || subscriber->server != endpoint->server)
+            return subscriber;
+    }
+    return endpoint;
+}
+
 static enum weft_error publish(struct endpoint *endpoint, const void *payload, size_t bytes)
 {
     char line[LINE_BYTES_MAX];
-    const char *topic = endpoint->topic;
+    const char *topic =
+        (endpoint->load->settings->spreads ? choose_peer(endpoint, payload, bytes) : endpoint)
+            ->topic;
     int line_bytes = 0;
     if (!endpoint->load->settings->echoes)
         line_bytes = snprintf(line, sizeof line, "PUB %s %zu\r\n", topic, bytes);
     else if (endpoint->is_publisher)
-        line_bytes = snprintf(line, sizeof line, "PUB %s %s.reply %zu\r\n", topic, topic, bytes);
+        line_bytes =
+            snprintf(line, sizeof line, "PUB %s %s.reply %zu\r\n", topic, endpoint->topic, bytes);
     else
         line_bytes = snprintf(line, sizeof line, "PUB %s.reply %zu\r\n", topic, bytes);
     sockets_write(&endpoint->socket, line, (size_t)line_bytes);

@@ -247,7 +247,7 @@ void load_on_message(struct endpoint *subscriber, const void *data, size_t bytes
         load->tally->checks.duplicate += !is_permitted;
         return;
     }
-    load->tally->checks.reordered += verdict == TALLY_REORDERED;
+    load->tally->checks.reordered += verdict == TALLY_REORDERED && !load->settings->spreads;
     load->receipts++;
     if (payload.from_ns >= load->measure_ns) {
         load->counts->received++;

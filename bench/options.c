@@ -70,6 +70,7 @@ enum option_key {
     KEY_PATH,
     KEY_FILE,
     KEY_ECHO,
+    KEY_RANDOM_SUBJECTS,
     KEY_NODES,
     KEY_RUNS_PER_SIZE,
     KEY_SVG,
@@ -137,6 +138,7 @@ static const struct {
     {KEY_PATH, "--path", "req and stream"},
     {KEY_FILE, "--file", "req and stream"},
     {KEY_ECHO, "--echo", "nats"},
+    {KEY_RANDOM_SUBJECTS, "--random-subjects", "nats"},
     {KEY_NODES, "--nodes", "scale"},
     {KEY_RUNS_PER_SIZE, "--runs", "scale"},
     {KEY_SVG, "--svg", CALLS ", pubsub, emit, mqtt, nats and scale"},
@@ -270,6 +272,9 @@ static const struct argp_option options[] = {
      "binary (default), or json, of at least 64 bytes; req --file: also string", 0},
     {"echo", KEY_ECHO, NULL, 0,
      "nats: request/reply, in which each subscriber replies to its publisher", 0},
+    {"random-subjects", KEY_RANDOM_SUBJECTS, NULL, 0,
+     "with --echo: send each request to a random subscriber, on another node with --route remote",
+     0},
     {"spare", KEY_SPARE, "N", 0, "give the last N nodes no clients, but report their CPU time", 0},
     {NULL, 0, NULL, 0, "Options of conn, churn and cmd:", 4},
     {"prop", KEY_PROPERTY, "KEY=VALUE", 0,
@@ -389,6 +394,9 @@ static error_t parse_calls_and_modes(int key, const char *text, struct argp_stat
         return 0;
     case KEY_TIMELINE:
         settings->shows_timeline = true;
+        return 0;
+    case KEY_RANDOM_SUBJECTS:
+        settings->spreads = true;
         return 0;
     case KEY_ECHO:
         settings->echoes = true;

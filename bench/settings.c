@@ -117,6 +117,8 @@ static const char *validate_traffic(const struct bench_settings *settings, uint3
         return "--size must be at least 40: each message carries its scheduled time";
     if (settings->payload.type == WEFT_STRING)
         return "--payload string is only for req --file: use binary or json";
+    if (settings->spreads && (!settings->echoes || settings->sends_json))
+        return "--random-subjects needs --echo, and a payload that is not JSON";
     if (settings->echoes && settings->shape != SHAPE_PAIRS)
         return "--echo needs --shape pairs";
     if (settings->sends_json && settings->size_bytes < PAYLOAD_JSON_BYTES_MIN)

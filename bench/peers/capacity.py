@@ -38,14 +38,15 @@ class Load(NamedTuple):
 LOADS = {
     "requests": Load("Requests, fixed paths with one worker", "req --shape pairs",
                      "nats --echo --route {route}"),
-    "paths": Load("Requests, random paths with a pool each", f"req --handlers {WORKERS}"),
+    "paths": Load("Requests, random paths with a pool each", f"req --handlers {WORKERS}",
+                  "nats --echo --random-subjects --route {route}"),
     "pool": Load("Requests, one pool on all nodes", f"req --pool {WORKERS}",
                  "nats --pool {workers}"),
     "broadcast": Load("Recipients of broadcasts", "broadcast"),
     "emit": Load("Emitted messages", "emit", "nats --route {route}"),
     "logins": Load("Logins", "conn"),
 }
-CHARTED = {("paths", "weft"): "weft: random paths", ("requests", "NATS"): "NATS: fixed paths",
+CHARTED = {("paths", "weft"): "weft: random paths", ("paths", "NATS"): "NATS: random paths",
            ("requests", "weft"): "weft: fixed paths"}
 
 

@@ -130,7 +130,8 @@ def invalid_options_are_explained(_):
             ("req --pool 2 --service-time exp:", "takes a time"),
             ("req --pool 2 --caller-nodes 2", "number of nodes"),
             ("req --pool 2 --replace 5s", "must fit"), ("req --header a", "NAME=VALUE"),
-            ("req --affinity random:0", "from 1")):
+            ("req --affinity random:0", "from 1"), ("req --subpaths 0", "from 1"),
+            ("nats --random-subjects", "needs --echo")):
         stderr = run(f"{words} --spawn 1", 2).stderr
         check(error in stderr, f"{words}: {stderr}")
     for words in "req", "req --pool 1":
