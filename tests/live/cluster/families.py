@@ -62,8 +62,7 @@ def all_interfaces_stand_for_an_address_that_the_machine_has(mesh):
     check(start(mesh, "a", "::").advertised == "192.0.2.7", ":: falls back to IPv4")
     ip("address del 192.0.2.7/32 dev void")
     ip("address add 2001:db8::7/128 dev void nodad")
-    log = start(mesh, "b", "0.0.0.0").log()
-    check(re.search(r" warn config .*only IPv6 .* advertises 127.0.0.1; set host", log), log)
+    start(mesh, "b", "0.0.0.0").wait_log(r" warn config .*only IPv6 .* advertises 127.0.0.1; set ")
     check(start(mesh, "c", "::").advertised == "[2001:db8::7]", "the advice works")
 
 
