@@ -2,6 +2,7 @@
 
 import os
 import re
+import signal
 import socket
 import subprocess
 import sys
@@ -18,8 +19,14 @@ WARNING = r" warn config .*advertise is .* host "
 def start(mesh, name, host, *words, **options):
     node = mesh.start(name, *OPEN, "--host", host, *words, **options)
     node.advertised = re.search(r" listening clients=(\S+):\d+", node.log())[1]
-    node.has_warned = re.search(WARNING, node.log()) is not None
     return node
+
+
+def has_warned(node):
+    """Ends the node first, because it logs its warnings after it has begun to listen."""
+    node.signal(signal.SIGINT)
+    node.wait_exit()
+    return re.search(WARNING, node.log()) is not None
 
 
 def a_name_stands_for_an_address_on_which_the_node_listens(mesh):
@@ -30,11 +37,11 @@ def a_name_stands_for_an_address_on_which_the_node_listens(mesh):
     b = start(mesh, "b", "::1", "--advertise", "both.test", seeds=[f"tcp://{a.gossip}"])
     check((a.advertised, b.advertised) == ("127.0.0.1", "[::1]"), a.log() + b.log())
     mesh.wait_agreed(a, b)
-    check(not a.has_warned and not b.has_warned, a.log() + b.log())
     with socket.socket(socket.AF_INET6) as probe:
         check(probe.connect_ex(("::1", a.port("clients"))) != 0, "0.0.0.0 opens no IPv6 port")
+    check(not has_warned(a) and not has_warned(b), a.log() + b.log())
     c = start(mesh, "c", "0.0.0.0", "--advertise", "six.test")
-    check(c.advertised == "[::1]" and c.has_warned, c.log())
+    check(c.advertised == "[::1]" and has_warned(c), c.log())
 
 
 def a_literal_of_another_family_is_kept_with_a_warning(mesh):
@@ -42,8 +49,7 @@ def a_literal_of_another_family_is_kept_with_a_warning(mesh):
             ("0.0.0.0", "[::1]", True), ("::1", "127.0.0.1", True), ("::", "127.0.0.1", False),
             ("0.0.0.0", "[::ffff:127.0.0.1]", False), ("0.0.0.0", "127.0.0.9", False))):
         node = start(mesh, f"n{number}", host, "--advertise", f"{advertise}:17310")
-        check(node.advertised == advertise and node.has_warned == must_warn, node.log())
-        node.kill()
+        check(node.advertised == advertise and has_warned(node) == must_warn, node.log())
 
 
 def a_literal_that_begins_with_colons_needs_no_brackets(mesh):
