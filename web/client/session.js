@@ -541,6 +541,7 @@ export class Session {
     #noteLoss({ outbox }) {
         if (this.#hasLostEmits || !outbox.hasUnconfirmed()) return;
         this.#hasLostEmits = true;
+        if (!isService) return; // a page's signals, such as typing, are meant to be dropped
         console.warn('weft: emitted messages of level 0 may be lost: the connection ended before '
             + 'the node confirmed them');
     }
