@@ -17,7 +17,7 @@ enum weft_error call_options_request(const struct bench_settings *settings, uint
                                      const struct weft_value *value, weft_response_fn *callback,
                                      void *user)
 {
-    [[gnu::uninitialized]] char subpath[2048]; /* twice the longest path */
+    char subpath[2048] __attribute__((uninitialized)); /* twice the longest path */
     if (settings->subpaths > 0) {
         double draw = draw_uniform(settings->seed, DRAW_SUBPATH, number);
         snprintf(subpath, sizeof subpath, "%s/%" PRIu32, path,
