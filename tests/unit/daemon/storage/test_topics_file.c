@@ -252,7 +252,10 @@ static void expect_clean_start(unsigned topics)
 
 static void begin(void)
 {
-    snprintf(folder, sizeof(folder), "/tmp/weft-topics-XXXXXX");
+    /* These tests rewrite files thousands of times. On a disk, each change can wait for the journal
+     * behind the syncs of other programs. */
+    snprintf(folder, sizeof(folder), "%s/weft-topics-XXXXXX",
+             access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp");
     cr_assert(mkdtemp(folder) != NULL && chdir(folder) == 0);
     config_defaults(&config);
     snprintf(config.topics_file, sizeof(config.topics_file), "topics");
